@@ -7,6 +7,10 @@ export const GUARDS = {
     files: ['src/state/writes/guard.ts'],
     tests: ['test/state/write-guard.test.ts'],
   },
+  scans: {
+    files: ['src/state/live/{shared-scans,router}.ts'],
+    tests: ['test/state/shared-scans.test.ts'],
+  },
   accounts: {
     files: [
       'src/features/accounts/server/{tokens,ids,verification,invite-links,deletion,route}.ts',
@@ -49,11 +53,11 @@ export const GUARDS = {
   },
   authentication: {
     files: [
-      'src/server/tokens/{authentication,jwt,sessions,tokens,verified}.ts',
+      'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache}.ts',
       'src/server/access/{host,origin}.ts',
     ],
     tests: [
-      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn}.test.ts',
+      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn,file-cache}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/features/users/revocation.test.ts',

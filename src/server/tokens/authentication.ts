@@ -19,11 +19,10 @@ import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
-import { repeatedNames } from '../access/repeated-names.ts'
 import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
 import type { TokenFile } from './schema.ts'
-import { parseTokenFile } from './token-file.ts'
+import { TokenFileCache } from './file-cache.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
 import type { Store } from '../../store/store.ts'
@@ -61,6 +60,7 @@ export interface TokenFiles {
 /** Authenticates requests by their bearer token. */
 export class Authentication extends WatchedFiles implements TokenAuthenticator {
   repeatedNames: readonly string[] = []
+  readonly fileCache = new TokenFileCache()
   readonly #options: ResolvedOptions
   readonly #jwt: Jwt | undefined
   /** The client WebSockets and replication links that were authenticated with a token. */
@@ -254,11 +254,11 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     if (tokenFile !== undefined) {
       try {
         const text = readSecretFile(tokenFile, this.logger)
-        const file = parseTokenFile(text)
+        const { file, repeats } = this.fileCache.parse(text)
         this.#accounts?.check(file)
         this.#checkFile?.(file)
         this.#tokens = new Tokens(file, this.#tokens)
-        this.repeatedNames = repeatedNames(text, 'the token file')
+        this.repeatedNames = repeats
       } catch (error) {
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))

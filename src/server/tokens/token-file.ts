@@ -38,9 +38,19 @@ const fitsSchema = ajv.compile<TokenFile>({
   properties: { ...properties, roles: { ...properties.roles, maxProperties: undefined } },
 })
 
-/** @throws Error that describes the first mistake */
-export function parseTokenFile(text: string): TokenFile {
-  return checkTokenFile(parseSecretJson(text))
+interface CheckOptions {
+  /** Higher for a leader's list, which has each team role once for each team. */
+  readonly maxRoles?: number
+  /** A file that has passed. Users who are unchanged since are not checked against the roles again. */
+  readonly checked?: TokenFile | undefined
+}
+
+/**
+ * @param checked see {@link CheckOptions.checked}
+ * @throws Error that describes the first mistake
+ */
+export function parseTokenFile(text: string, checked?: TokenFile): TokenFile {
+  return checkTokenFile(parseSecretJson(text), { checked })
 }
 
 /** Like `JSON.parse`, whose own errors may quote the text, or lack a position. */
@@ -58,11 +68,9 @@ export function parseSecretJson(text: string): unknown {
   }
 }
 
-/**
- * @param maxRoles higher for a leader's list, which has each team role once for each team
- * @throws Error that describes the first mistake
- */
-export function checkTokenFile(file: unknown, maxRoles = MAX_ROLES): TokenFile {
+/** @throws Error that describes the first mistake */
+export function checkTokenFile(file: unknown, options: CheckOptions = {}): TokenFile {
+  const { maxRoles = MAX_ROLES, checked } = options
   if (!fitsSchema(file)) throw new Error(describeMismatch(fitsSchema.errors![0]!, file))
   const { roles = {}, tokens = [], people = [], anonymous = [], claims = [] } = file
   if (Object.keys(roles).length > maxRoles)
@@ -84,14 +92,63 @@ export function checkTokenFile(file: unknown, maxRoles = MAX_ROLES): TokenFile {
       assertNew(digests, digestOf(token), 'its token is there already')
     })
   }
+  const isUnchanged = unchangedSince(checked, file)
   for (const [index, user] of people.entries()) {
     about(`the user '${user.name}' (/people/${index})`, () => {
-      assertUser(user, file)
+      if (!isUnchanged(user, index)) assertUser(user, file)
       assertNew(names, foldedName(user.name), 'a user of that name is there already')
       assertNew(ids, idOf(user), `another user has the id '${idOf(user)}'`)
     })
   }
   return file
+}
+
+/**
+ * Checks an edited copy of a valid file. If all names and ids have stayed, only the replaced users can be at fault.
+ * @throws Error that describes the first mistake
+ */
+export function checkEdit(before: TokenFile, after: TokenFile): void {
+  const [{ people: known = [] }, { people = [] }] = [before, after]
+  const keepsIdentity = (user: UserRecord, at: number) =>
+    user.name === known[at]?.name && user.id === known[at].id
+  if (after.people && after.roles === before.roles && people.every(keepsIdentity)) {
+    try {
+      return void checkTokenFile({
+        ...after,
+        people: people.filter((user, at) => user !== known[at]),
+      })
+    } catch {
+      // The whole check reports the mistake with its true position.
+    }
+  }
+  checkTokenFile(after, { checked: before })
+}
+
+/** Returns a test for the users of `file` who have the same record in `before`, under the same definitions of roles. */
+export function unchangedSince(
+  before: TokenFile | undefined,
+  file: TokenFile,
+): (user: UserRecord, index: number) => boolean {
+  if (!before || JSON.stringify(before.roles) !== JSON.stringify(file.roles)) return () => false
+  const { people = [] } = before
+  let byName: Map<string, UserRecord> | undefined
+  return (user, index) => {
+    const known =
+      people[index]?.name === user.name
+        ? people[index]
+        : (byName ??= new Map(people.map((each) => [each.name, each]))).get(user.name)
+    return known === user || (known !== undefined && isSameRecord(user, known))
+  }
+}
+
+/** Several times as fast as `isDeepStrictEqual`. A record has only plain values, and lists of them. */
+function isSameRecord(a: UserRecord, b: UserRecord): boolean {
+  const isSame = (one: unknown, other: unknown) =>
+    Array.isArray(one) && Array.isArray(other)
+      ? one.length === other.length && one.every((each, at) => each === other[at])
+      : one === other
+  const fields = [...Object.keys(a), ...Object.keys(b)] as (keyof UserRecord)[]
+  return fields.every((field) => isSame(a[field], b[field]))
 }
 
 /** The SHA-256 of a token, in lower-case hex. */

@@ -4,8 +4,8 @@ import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
 import type { ClaimMapping } from './claims.ts'
 import { Holder, type Permission } from './permissions.ts'
-import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
-import { digestOf, expiryMs, parseTokenFile, permissionsOf } from './token-file.ts'
+import { idOf, type TokenFile, type TokenRecord, type UserRecord } from './schema.ts'
+import { digestOf, expiryMs, parseTokenFile, permissionsOf, unchangedSince } from './token-file.ts'
 
 /** The access that a token grants. The object lasts through reloads, for as long as its record is unchanged. */
 interface TokenGrant {
@@ -68,20 +68,14 @@ export class Tokens {
       const grant = tokenGrant(tokens?.get(NO_TOKEN), 'anonymous', anonymous, { anonymous: true })
       this.#tokens.set(NO_TOKEN, grant)
     }
-    for (const record of file.people?.filter(counts) ?? []) {
-      const { name, password, unlocks, roles } = record
-      const user = {
-        id: idOf(record),
-        name,
-        password,
-        unlocks,
-        roles,
-        rights: permissionsOf(record, file),
-      }
-      const known = users?.get(foldedName(name))
-      const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(user)
-      this.#users.set(foldedName(name), isSame ? known : user)
-      this.#usersById.set(user.id, isSame ? known : user)
+    const isUnchanged = unchangedSince(before?.file, file)
+    for (const [index, record] of file.people?.entries() ?? []) {
+      if (!counts(record)) continue
+      const key = foldedName(record.name)
+      const known = users?.get(key)
+      const user = known && isUnchanged(record, index) ? known : localUser(known, record, file)
+      this.#users.set(key, user)
+      this.#usersById.set(user.id, user)
     }
     for (const [key, grant] of tokens ?? []) grant.isWithdrawn = this.#tokens.get(key) !== grant
   }
@@ -114,6 +108,14 @@ export class Tokens {
   principalOf(token: string): Principal | undefined {
     return this.#tokens.get(digestOf({ token }))?.principal
   }
+}
+
+/** Returns `known` if it has the same fields and permissions, and otherwise a new user. */
+function localUser(known: LocalUser | undefined, record: UserRecord, file: TokenFile): LocalUser {
+  const { name, password, unlocks, roles } = record
+  const rights = permissionsOf(record, file)
+  const user = { id: idOf(record), name, password, unlocks, roles, rights }
+  return known && JSON.stringify(known) === JSON.stringify(user) ? known : user
 }
 
 /** Returns `known` if it allows the same, and otherwise a new grant. */

@@ -37,7 +37,8 @@ export class Lists {
   #links: Links | undefined
   #handout: Handout | undefined
   #receiver: Receiver | undefined
-  #fileDigest = ''
+  /** Empty without users. Undefined until a poll needs it, which only a shared store has. */
+  #fileDigest: string | undefined
 
   constructor(context: NodeContext) {
     const { store, env, options, accessControl } = context
@@ -110,11 +111,11 @@ export class Lists {
   }
 
   fileChanged(): void {
-    const { env, options } = this.#context
+    const { options } = this.#context
     const file: TokenFile = this.authentication.file?.file ?? {}
     const { people = [], tokens = [] } = file
     const travels = [...people, ...tokens].some(({ at }) => at !== undefined)
-    this.#fileDigest = travels || people.length > 0 ? env.hash(JSON.stringify(file)) : ''
+    this.#fileDigest = travels || people.length > 0 ? undefined : ''
     if (travels && options.peopleFromLeader) {
       const why = "this node passes on the users of its leader, so records with 'at' count nowhere"
       options.logger?.warn({ file: options.tokenFile }, why)
@@ -149,13 +150,19 @@ export class Lists {
   async #poll(): Promise<void> {
     const { store } = this.#context
     const differs =
-      ((await readRecord<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#fileDigest
+      ((await readRecord<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#digest()
     const { running } = this.#links!
     this.fileDiffers = differs && !running
     if (!running) return this.load()
     await this.revision.sync()
     await this.#handout!.load()
-    if (differs) await store.saveNotes([recordOf(RECORD.tokenFileDigest, this.#fileDigest)])
+    if (differs) await store.saveNotes([recordOf(RECORD.tokenFileDigest, this.#digest())])
+  }
+
+  #digest(): string {
+    return (this.#fileDigest ??= this.#context.env.hash(
+      JSON.stringify(this.authentication.file!.file),
+    ))
   }
 }
 

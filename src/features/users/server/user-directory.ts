@@ -101,7 +101,7 @@ export class UserDirectory {
    */
   apply(text: string): void {
     const { place, ...list } = JSON.parse(text) as { place?: unknown }
-    const file = checkTokenFile(list, Infinity)
+    const file = checkTokenFile(list, { maxRoles: Infinity, checked: this.receivedFile })
     this.place = typeof place === 'string' ? place : undefined
     const { roles = {}, tokens = [], people = [] } = this.place === undefined ? {} : file
     this.#received = new Tokens({ roles, tokens, people }, this.#received, this.place)

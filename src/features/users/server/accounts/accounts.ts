@@ -31,7 +31,7 @@ export class Accounts {
 
   get state(): AccountState {
     const invitations = [...this.#invitations.values()]
-    const present = new Set(this.people.map(idOf))
+    const present = new Set(this.people.map(idOf).filter((id) => this.#removedIds.has(id)))
     const removedIds = [...this.#removedIds].filter(
       (id) => this.#usedIds.has(id) && !present.has(id),
     )

@@ -7,16 +7,23 @@ import { PRIVATE_FILE } from '../../../../core/mode.ts'
 import { syncUpwards } from '../../../../runtime/fsync.ts'
 import { repeatedNames } from '../../../../server/access/repeated-names.ts'
 import { readSecretFile } from '../../../../server/access/secret-file.ts'
+import { TokenFileCache } from '../../../../server/tokens/file-cache.ts'
 import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
-import { checkTokenFile, parseTokenFile } from '../../../../server/tokens/token-file.ts'
+import { checkEdit } from '../../../../server/tokens/token-file.ts'
 import { Accounts } from './accounts.ts'
 import { objectsWithRepeats, textOf } from './file-text.ts'
 import { withLock } from './lock.ts'
 import { readState } from './state.ts'
 
+interface EditOptions {
+  readonly cost?: PasswordCost | undefined
+  readonly cache?: TokenFileCache
+}
+
 /**
  * Edits a token file and its state, or creates them. Nothing is written if the file is invalid before or after.
+ * @param change must replace what it changes, since `accounts.file` may be the content in effect
  * @param warn called if the file has users but no state, as after an upgrade or a partial restore, or has a name twice
  * @returns what `change` returns
  * @throws SKERRY_TOKEN_FILE_UNCHANGED, SKERRY_TOKEN_FILE_BUSY, SKERRY_FILE_FAILED, and the SkerryErrors of `change`
@@ -25,15 +32,14 @@ export async function editAccounts<T>(
   path: string,
   change: (accounts: Accounts) => T,
   warn?: (message: string) => void,
-  cost?: PasswordCost,
+  { cost, cache = new TokenFileCache() }: EditOptions = {},
 ): Promise<T> {
   try {
     const target = existsSync(path) ? await realpath(path) : path
     return await withLock(target, async (assertHeld) => {
       const original = statSync(target, { throwIfNoEntry: false })
       const text = original ? readSecretFile(target) : '{"tokens":[]}'
-      const file = parseTokenFile(text)
-      const repeats = repeatedNames(text, 'the token file')
+      const { file, repeats } = cache.parse(text)
       // Without its repeated name, a rule would lose its finding and the only trace of the dropped condition.
       const verbatim = new Map(repeats.length > 0 ? objectsWithRepeats(file, text) : [])
       const state = await readState(target)
@@ -45,6 +51,7 @@ export async function editAccounts<T>(
       if (stateText !== textOf(state)) texts.set(stateFileOf(target), stateText)
       const newText = textOf(accounts.file, verbatim)
       texts.set(target, newText)
+      if (repeats.length === 0) cache.last = { text: newText, file: accounts.file, repeats }
       await replaceAll(texts, original, assertHeld)
       if (state.usedIds.length === 0 && file.people?.length) warn?.(formerUsersWarning(target))
       for (const warning of repeatWarnings(repeats, newText)) warn?.(warning)
@@ -73,8 +80,9 @@ function formerUsersWarning(tokenFile: string): string {
 
 function applyChange<T>(path: string, accounts: Accounts, change: (accounts: Accounts) => T): T {
   try {
+    const before = accounts.file
     const result = change(accounts)
-    checkTokenFile(accounts.file)
+    checkEdit(before, accounts.file)
     return result
   } catch (error) {
     if (error instanceof SkerryError) throw error

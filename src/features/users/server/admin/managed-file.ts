@@ -84,7 +84,7 @@ export class ManagedFile {
           return change(accounts)
         },
         (message) => warnOperator(this.#context.options.logger, {}, message),
-        this.passwordCost,
+        { cost: this.passwordCost, cache: authentication.fileCache },
       )
       await authentication.refresh()
       await revision.sync().catch(failed)
