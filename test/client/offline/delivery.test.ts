@@ -122,6 +122,20 @@ describe('a backlog', () => {
     expect(await inSecondTab()).toEqual([delivered, Array.isArray(last) ? 0 : 100])
   })
 
+  test.each([200, 800])('of %d writes is not read again for its conflicts', async (length) => {
+    const results = [{ ...WRITTEN, conflicts: [{ path: 'a' }] }, ...Array<object>(99).fill(WRITTEN)]
+    const { outbox, storage, status, connect, pass } = await outboxOf(() => results)
+    outbox.lost()
+    await Promise.all(Array.from({ length }, (_, n) => outbox.write(set('a', n))))
+    const reads = vi.spyOn(storage, 'contents')
+    await connect().then(() => pass())
+    expect(status.state).toMatchObject({
+      pending: 0,
+      conflicts: Array(length / 100).fill({ path: 'a' }),
+    })
+    expect(reads).toHaveBeenCalledOnce()
+  })
+
   /** Has one tab deliver 100 of 200 writes and then fail, after a second tab has read them all as pending. */
   async function cutShort(globals = {}) {
     const engine = new MemoryEngine()

@@ -388,10 +388,12 @@ export class Outbox {
     this.#host.onAcknowledged?.([...written], this.writes.length - settled.length >= BACKLOG)
     const lastError = refused.at(-1)?.error
     if (lastError) this.#report(new ClientError(lastError))
-    if (refused.length + overruled.length + folded.length === 0 && !hasConflicts) {
+    if (refused.length + overruled.length + folded.length === 0) {
+      // A refresh would read and show the whole backlog again.
+      const reports = hasConflicts && { conflicts: await this.#store.conflicts.all() }
       const gone = new Set(settled.map(({ stamp }) => stamp))
       const writes = this.writes.filter(({ stamp }) => !gone.has(stamp))
-      this.#publish({ writes }, { settled: settled.flatMap(partsOf) })
+      this.#publish({ writes, ...reports }, { settled: settled.flatMap(partsOf) })
     } else {
       this.#host.onConflict?.(
         [...overruled, ...refused.filter(lacksEntry)].flatMap(({ write }) => partsOf(write)),
@@ -442,11 +444,12 @@ export class Outbox {
       ...changes,
     })
     // The app gets copies, since a storage in memory holds these very objects.
-    const lists = changes.refused && {
-      ...copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) }),
+    const lists =
+      changes.refused && copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) })
+    const reports = changes.conflicts && {
       conflicts: conflicts.map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
     }
-    this.#host.status.change({ pending: this.pending, ...lists, ready: true })
+    this.#host.status.change({ pending: this.pending, ...lists, ...reports, ready: true })
     this.#host.changed(change ?? { all: shownOf(this.#contents) })
   }
 
