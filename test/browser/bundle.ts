@@ -36,12 +36,12 @@ export async function chunksOf(file: string): Promise<Map<string, string>> {
 
 /**
  * What a page loads at first of a file and all that it imports, compressed, in bytes; what it loads on demand is left
- * out.
+ * out, except for the files in `onDemand`.
  */
-export async function weightOf(file: string): Promise<number> {
+export async function weightOf(file: string, ...onDemand: string[]): Promise<number> {
   const { outputFiles, metafile } = await split(file)
-  const loaded = Object.keys(metafile.outputs).filter(
-    (path) => metafile.outputs[path]!.entryPoint === file,
+  const loaded = [file, ...onDemand].map((entry) =>
+    Object.keys(metafile.outputs).find((path) => metafile.outputs[path]!.entryPoint === entry)!,
   )
   for (const path of loaded) {
     const { imports } = metafile.outputs[path]!

@@ -1,5 +1,6 @@
+import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { weightOf } from './bundle.ts'
+import { chunksOf, weightOf } from './bundle.ts'
 import { shareChromium } from './chromium.ts'
 import { Scene } from './client-scene.ts'
 
@@ -13,6 +14,14 @@ test('the client weighs less than 31 kB, and offline mode is loaded only where i
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)
   expect(weight).toBeGreaterThan(4000)
+})
+
+test('an offline app downloads less than 117 kB, and 143 kB with all optional parts', async () => {
+  const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
+  const chunks = [...(await chunksOf('src/client.ts')).values()]
+  const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
+  expect(offline).toBeLessThan(117_000)
+  expect(all).toBeLessThan(143_000)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -33,6 +33,12 @@ test('the dashboard loads less than 90 kB for its first screen', () => {
   const bytes = [...files].map((file) => gzipSync(built(file), { level: 9 }).length)
   const sum = bytes.reduce((all, one) => all + one)
   expect(sum).toBeLessThanOrEqual(MAX_DASHBOARD_BYTES)
+})
+
+test('the whole dashboard weighs less than 118 kB', () => {
+  const files = readdirSync(new URL('../../dist/dashboard', import.meta.url))
+  const bytes = files.map((file) => gzipSync(built(file), { level: 9 }).length)
+  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(118_000)
 })
 
 test('the page and its parts come with a strict policy, and are not sent again if they are known', async () => {
