@@ -17,11 +17,13 @@ import { isInstalled, pathOf } from './lib/program.ts'
 import { catchUp } from './table/catch-up.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
 import { besideCouchDb } from './table/couchdb.ts'
+import { crowd } from './table/crowd.ts'
 import { csvImport } from './table/csv.ts'
 import { eventLog } from './table/event-log.ts'
 import { firstSync } from './table/first-sync.ts'
 import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
+import { manyTeams } from './table/many-teams.ts'
 import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
 import { reads } from './table/reads.ts'
 import { requests } from './table/requests.ts'
@@ -47,6 +49,8 @@ const QUESTIONS = {
   requests,
   seenElsewhere,
   catchUp,
+  manyTeams,
+  crowd,
   memoryAtStart,
   thinLinks,
 }

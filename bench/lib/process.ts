@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 
 /** Processor time of the threads of a process so far, in seconds (Linux). */
 export function cpuSeconds(pid: number): number {
@@ -7,6 +8,18 @@ export function cpuSeconds(pid: number): number {
     Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]),
   )
   return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e9
+}
+
+/** Processor time that the main thread of a process spends during a job, in ms (Linux). */
+export async function mainThreadMs(pid: number, job: () => Promise<unknown>): Promise<number> {
+  const spent = async () => {
+    // The kernel adds up the time of a thread when it pauses.
+    await setTimeout(20)
+    return parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')) / 1e6
+  }
+  const before = await spent()
+  await job()
+  return (await spent()) - before
 }
 
 /** Memory of a process in bytes, as `top` shows it (Linux). */
