@@ -36,7 +36,7 @@ async function filled(entries: number, options?: SceneOptions) {
   const scans = vi.spyOn(made.store, 'visit')
   /** Runs `act` after the next scan has read its entries, and before it ends. */
   const duringScan = (act: () => Promise<unknown>) =>
-    scans.mockImplementationOnce((...given) => visit(...given).finally(act))
+    scans.mockImplementationOnce((...given) => visit(...given).then((seq) => act().then(() => seq)))
   return { ...made, visit, scans, duringScan }
 }
 
@@ -110,7 +110,7 @@ test('under row-level permissions, a shared scan gives each user what a separate
 describe('a shared scan', () => {
   test.each([20, 200])('serves %d users, and none is needed when they return', async (users) => {
     const { state, scans } = await filled(users)
-    for (const _ of range(2))
+    for (let visit = 0; visit < 2; visit++)
       expect(await visitAll(state, range(users).map(own))).toEqual(Array(users).fill(1))
     expect(scans).toHaveBeenCalledOnce()
   })
@@ -120,7 +120,7 @@ describe('a shared scan', () => {
     async (users) => {
       const { state, env, visit, scans, pass } = await filled(users)
       const slowly = () => new Promise<void>((resolve) => env.setTimer(200, resolve))
-      scans.mockImplementation((...given) => visit(...given).finally(slowly))
+      scans.mockImplementation((...given) => visit(...given).then((seq) => slowly().then(() => seq)))
       const loads: Promise<unknown>[] = []
       for (const n of range(users)) {
         loads.push(keep(state, own(n), `user ${n}`).loaded)

@@ -79,7 +79,7 @@ export class Replica {
   #loaded = Promise.resolve()
   #intake: Intake | undefined
   /** Replaced whenever the connection, the lists or the permissions change. */
-  #kept: readonly KeptGlob[] = []
+  #kept: KeptGlob[] = []
   #unreportedSteps = 0
   readonly #reportTimer: Timer
   /** Starts to sync a list over the current connection. */
