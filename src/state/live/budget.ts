@@ -4,7 +4,7 @@ export const SUBSCRIPTION_BYTES = 1000
 
 /** Counts the memory of views and subscriptions, without their entries. One caller may use half of it. */
 export class WatchBudget {
-  /** Evicts an idle view of a caller, or of anyone. Returns false if there is none. */
+  /** Evicts an idle hash tree of a caller, or of anyone. Returns false if there is none. */
   reclaim: ((caller?: string) => boolean) | undefined
   readonly #maxBytes: number
   readonly #byCaller = new Map<string | undefined, number>()
@@ -14,7 +14,7 @@ export class WatchBudget {
     this.#maxBytes = maxBytes
   }
 
-  /** True if the caller has no room, even after idle views are evicted. */
+  /** True if the caller has no room, even after idle trees are evicted. */
   isUsedUp(caller: string | undefined): boolean {
     const own = () => (caller === undefined ? 0 : (this.#byCaller.get(caller) ?? 0))
     while (own() >= this.#maxBytes / 2) if (!this.reclaim?.(caller)) return true

@@ -13,8 +13,8 @@ interface Idle {
 }
 
 /**
- * The live views without subscribers, oldest first. Their entries count in `WatchedEntries`, and the rest of their
- * memory here: a small hash tree consists mostly of that.
+ * The live views without subscribers, oldest first. Their entries count in `WatchedEntries`. The other memory of kept
+ * lists is bounded here, since a small hash tree consists mostly of that.
  */
 export class IdleViews {
   readonly #maxBytes: number
@@ -33,10 +33,14 @@ export class IdleViews {
     return this.#views.has(view)
   }
 
-  /** Finds the oldest view that a caller has opened. Default: any caller. */
-  oldest(caller?: string): View | undefined {
+  get oldest(): View | undefined {
+    return this.#views.keys().next().value
+  }
+
+  /** Finds the oldest kept list that a caller has opened. Default: any caller. */
+  oldestKept(caller?: string): View | undefined {
     for (const view of this.#views.keys())
-      if (caller === undefined || view.caller === caller) return view
+      if (view.isKept && (caller === undefined || view.caller === caller)) return view
     return undefined
   }
 
@@ -49,15 +53,15 @@ export class IdleViews {
     this.charge(view)
   }
 
-  /** Counts the current size of a view if it is idle, and evicts views until all fit. */
+  /** Counts the current size of a kept list if it is idle, and evicts such lists until all fit. */
   charge(view: View): void {
     const idle = this.#views.get(view)
-    if (idle === undefined) return
+    if (idle === undefined || !view.isKept) return
     const { contents } = view
     const bytes = bytesOf(view) + (contents instanceof KeptContents ? contents.bucketBytes : 0)
     this.#bytes += bytes - idle.bytes
     idle.bytes = bytes
-    while (this.#bytes > this.#maxBytes) this.#drop(this.oldest()!)
+    while (this.#bytes > this.#maxBytes) this.#drop(this.oldestKept()!)
   }
 
   delete(view: View): void {

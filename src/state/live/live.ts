@@ -35,7 +35,7 @@ const LINGER_MS = 30_000
 /** The same for a synced glob, so that a device that returns after a weekend finds its hash tree. */
 const KEPT_LINGER_MS = 7 * 86_400_000
 
-/** Limit on the memory of views without subscribers, as a part of `maxWatchBytes`. */
+/** Limit on the memory of kept lists without subscribers, as a part of `maxWatchBytes`. */
 const IDLE_SHARE = 1 / 4
 
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
@@ -102,7 +102,7 @@ export class Live {
     const maxIdleBytes = (options.maxWatchBytes ?? Infinity) * IDLE_SHARE
     this.#idle = new IdleViews(maxIdleBytes, (view) => this.#drop(view))
     budget.reclaim = (caller) => {
-      const view = this.#idle.oldest(caller)
+      const view = this.#idle.oldestKept(caller)
       if (view) this.#drop(view)
       return view !== undefined
     }
@@ -431,7 +431,7 @@ export class Live {
     if (this.#isOpen(view)) this.#entries.set(view, view.heldCharacters)
     this.#idle.charge(view)
     while (this.#entries.isOverfull) {
-      const unwatched = this.#idle.oldest()
+      const unwatched = this.#idle.oldest
       this.#end(
         unwatched ?? (yields && this.#isOpen(view) ? view : this.#entries.largest()),
         'large',
