@@ -120,7 +120,9 @@ describe('a shared scan', () => {
     async (users) => {
       const { state, env, visit, scans, pass } = await filled(users)
       const slowly = () => new Promise<void>((resolve) => env.setTimer(200, resolve))
-      scans.mockImplementation((...given) => visit(...given).then((seq) => slowly().then(() => seq)))
+      scans.mockImplementation((...given) =>
+        visit(...given).then((seq) => slowly().then(() => seq)),
+      )
       const loads: Promise<unknown>[] = []
       for (const n of range(users)) {
         loads.push(keep(state, own(n), `user ${n}`).loaded)

@@ -4,21 +4,25 @@ export const SUBSCRIPTION_BYTES = 1000
 
 /** Counts the memory of views and subscriptions, without their entries. One caller may use half of it. */
 export class WatchBudget {
-  /** Evicts an idle hash tree of a caller, or of anyone. Returns false if there is none. */
-  reclaim: ((caller?: string) => boolean) | undefined
   readonly #maxBytes: number
   readonly #byCaller = new Map<string | undefined, number>()
   #bytes = 0
+  #reclaim: ((caller?: string) => boolean) | undefined
 
   constructor(maxBytes = Infinity) {
     this.#maxBytes = maxBytes
   }
 
+  /** @param reclaim evicts an idle hash tree of a caller, or of anyone, and returns false if there is none */
+  onShortage(reclaim: (caller?: string) => boolean): void {
+    this.#reclaim = reclaim
+  }
+
   /** True if the caller has no room, even after idle trees are evicted. */
   isUsedUp(caller: string | undefined): boolean {
     const own = () => (caller === undefined ? 0 : (this.#byCaller.get(caller) ?? 0))
-    while (own() >= this.#maxBytes / 2) if (!this.reclaim?.(caller)) return true
-    while (this.#bytes >= this.#maxBytes) if (!this.reclaim?.()) return true
+    while (own() >= this.#maxBytes / 2) if (!this.#reclaim?.(caller)) return true
+    while (this.#bytes >= this.#maxBytes) if (!this.#reclaim?.()) return true
     return false
   }
 

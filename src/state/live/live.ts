@@ -101,11 +101,11 @@ export class Live {
     this.#budget = budget
     const maxIdleBytes = (options.maxWatchBytes ?? Infinity) * IDLE_SHARE
     this.#idle = new IdleViews(maxIdleBytes, (view) => this.#drop(view))
-    budget.reclaim = (caller) => {
+    budget.onShortage((caller) => {
       const view = this.#idle.oldestKept(caller)
       if (view) this.#drop(view)
       return view !== undefined
-    }
+    })
     this.#sharedScans = new SharedScans(store, env, {
       inTurn: (view, scan) => this.#inTurn(view, false, scan),
       charge: (view, characters) => this.#countLoad(view, characters),
