@@ -64,6 +64,7 @@ const CONSTANT = [
     'POST /_skerry/leader',
     'POST /_skerry/refused',
     'POST /_skerry/backup',
+    'POST /_skerry/backup/now',
     'GET /_skerry/devices',
     'GET /_skerry/webhooks',
     'POST /_skerry/webhooks',

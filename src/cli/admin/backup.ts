@@ -1,11 +1,11 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { join, resolve } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/format.ts'
 import { CONFIRM_HEADER } from '../../core/headers.ts'
 import type { AnyManifest, BackupEncryption } from '../../server/backup/backup.ts'
-import { count, writeErr, writeOut } from '../output.ts'
+import { count, printData, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import {
   addRemoteFlags,
@@ -21,6 +21,7 @@ interface AnswerFlags {
 
 interface BackupFlags extends RemoteFlags, AnswerFlags {
   readonly data?: string
+  readonly now?: true
   readonly for?: string
   readonly keep?: number
   readonly encryptTo?: readonly string[]
@@ -43,7 +44,13 @@ const OLD_FOLLOWERS =
 export function addBackup(program: Command): void {
   addRemoteFlags(program.command('backup'))
     .description('take a backup of a node, while it serves')
-    .argument('<dir>', 'where to; must be empty or not there, except with --keep')
+    .argument('[dir]', 'where to; must be empty or not there, except with --keep')
+    .addOption(
+      new Option(
+        '--now',
+        'in place of <dir>: have the node take its scheduled backup at once, and print the folder',
+      ).conflicts(['keep', 'encryptTo', 'data', 'for']),
+    )
     .option(
       '--keep <n>',
       'write a dated folder under <dir>, and keep only the newest n',
@@ -61,7 +68,11 @@ export function addBackup(program: Command): void {
     )
     .option(...JSON_FLAG)
     .addHelpText('after', `\n${LACKS}`)
-    .action(backup)
+    .action((dir: string | undefined, flags: BackupFlags, command: Command) => {
+      if (flags.now) return backupNow(dir, flags)
+      if (dir !== undefined) return backup(dir, flags)
+      command.error("error: missing required argument 'dir'", { code: 'commander.missingArgument' })
+    })
   program
     .command('restore')
     .description('restore a backup into a new data directory; its peers then send what is newer')
@@ -71,6 +82,18 @@ export function addBackup(program: Command): void {
     .option('--token-file <file>', 'also restore the users of a scheduled backup, to this new file')
     .option(...JSON_FLAG)
     .action(restore)
+}
+
+async function backupNow(target: string | undefined, flags: BackupFlags): Promise<void> {
+  if (target !== undefined)
+    throw skerryError('OPTION_INVALID', 'dir', target, 'with --now, the node chooses the folder')
+  const missing = () =>
+    skerryError('BACKUP_UNSCHEDULED', 'its version is too old; name a directory')
+  const remote = new Remote(flags, { missing })
+  const text = await remote.text('POST', '/_skerry/backup/now', { unhurried: true })
+  const run = JSON.parse(text) as { dir: string; keptBecause?: string }
+  await printData(flags.json ? JSON.stringify({ event: 'backup', ...run }) : run.dir)
+  if (run.keptBecause) writeErr(`No older backup was removed, since ${run.keptBecause}.\n`)
 }
 
 async function backup(target: string, flags: BackupFlags): Promise<void> {

@@ -58,6 +58,14 @@ export const commandErrors = {
     status: 500,
     message: (dir: string, why: string) => `no backup is in '${dir}': ${why}; take it anew`,
   },
+  BACKUP_RUN_FAILED: {
+    status: 500,
+    message: (why: string) => `the node's backup has failed: ${why}; fix that, and take it anew`,
+  },
+  BACKUP_UNSCHEDULED: {
+    status: 409,
+    message: (advice: string) => `this node takes no backups on request: ${advice}`,
+  },
   BACKUP_ELSEWHERE: {
     status: 409,
     message: (dir: string) =>

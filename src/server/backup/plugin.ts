@@ -21,6 +21,8 @@ const BACKUP_PERMISSIONS: readonly Demand[] = [
   ['read', EVERYTHING],
 ]
 
+const NO_SCHEDULE = 'set its option backup, or run skerry backup with a directory'
+
 export const operations: Record<string, Operation> = {
   'GET /_skerry/backup': {
     summary: 'Streams a backup.',
@@ -32,6 +34,11 @@ export const operations: Record<string, Operation> = {
     summary: 'Confirms that a backup is stored. The dashboard shows the time of the last one.',
     answers: { 202: null },
     errors: [408, 413, 415],
+  },
+  'POST /_skerry/backup/now': {
+    summary: 'Takes a backup by the option `backup` at once, and answers with its folder.',
+    answers: { 200: { type: 'object' } },
+    errors: [408, 409, 413, 415],
   },
 }
 
@@ -107,6 +114,13 @@ export const backup: Plugin = {
         app.post('/_skerry/backup', { config }, (_request, reply) => {
           recordBackup(context)
           return reply.code(202).send()
+        })
+        app.post('/_skerry/backup/now', { config }, async () => {
+          if (!schedule) throw skerryError('BACKUP_UNSCHEDULED', NO_SCHEDULE)
+          const { folder, usersError, keptBecause } = await schedule.takeNow()
+          if (usersError === undefined) return { dir: folder, keptBecause }
+          const why = `'${folder}' has the data, but no users: ${usersError}`
+          throw skerryError('BACKUP_RUN_FAILED', why)
         })
       },
     }

@@ -1,7 +1,7 @@
 import { isAbsolute, relative, sep } from 'node:path'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import { messageOf, SkerryError } from '../../core/errors.ts'
+import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import type { Finding } from '../../core/fleet/findings.ts'
 import { sleep } from '../../core/sleep.ts'
 import type { NodeContext } from '../feature.ts'
@@ -10,7 +10,7 @@ import { warnOperator } from '../log.ts'
 import { durationMs } from '../options/duration.ts'
 import { findingsOf } from './findings.ts'
 import { lastBackupMs, recordBackup } from './last.ts'
-import { BackupSeries, type Taken } from './series.ts'
+import { BackupSeries, type Taken, type Written } from './series.ts'
 import { type BackupOptions, DEFAULT_EVERY } from './table.ts'
 
 /** The longest pause. One long timer would miss a suspension of the machine, or a correction of its clock. */
@@ -25,6 +25,9 @@ const MIN_GRACE_MS = 120_000
 /** The longest time that `skerry status` waits for the directory, which may be on a share that hangs. */
 const INQUIRY_MS = 2000
 
+const ON_STANDBY = 'another server of its store takes them; name that one with --url'
+const INTERRUPTED = 'the server is stopping, or another one now takes the backups'
+
 type Source = () => AsyncIterable<Uint8Array>
 
 /** Takes the backups of the option `backup`, one at a time. Of a shared store's servers, only the leading one does. */
@@ -37,6 +40,10 @@ export class BackupSchedule {
   #leads = true
   #abort = new AbortController()
   #running = Promise.resolve()
+  /** Settles after the last attempt or requested run that is under way or waiting. */
+  #turn = Promise.resolve()
+  /** The requested run that has yet to begin. */
+  #requested: Promise<Written> | undefined
   #unwatch: (() => void) | undefined
   #scanning: Promise<Taken | undefined> | undefined
   /** The store's epoch at the last scan of the directory. */
@@ -94,10 +101,28 @@ export class BackupSchedule {
   }
 
   /** Cancels a run, and resolves once its folder is removed. */
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#unwatch?.()
     this.#abort.abort()
-    return this.#running
+    await Promise.all([this.#running, this.#turn])
+  }
+
+  /**
+   * Takes a backup that begins after this call. Callers that wait for the same turn share one.
+   * @throws SKERRY_BACKUP_UNSCHEDULED, SKERRY_BACKUP_RUN_FAILED
+   */
+  takeNow(): Promise<Written> {
+    return (this.#requested ??= this.#inTurn(async () => {
+      this.#requested = undefined
+      if (!this.#leads) throw skerryError('BACKUP_UNSCHEDULED', ON_STANDBY)
+      const { signal } = this.#abort
+      const written = await this.#take(signal).catch((error: unknown) => {
+        const why = signal.aborted ? INTERRUPTED : causeOf(error)
+        throw skerryError('BACKUP_RUN_FAILED', why)
+      })
+      this.#failure = undefined
+      return written
+    }))
   }
 
   /** Brings {@link findings} up to date. */
@@ -109,11 +134,18 @@ export class BackupSchedule {
   #restart(leads: boolean): void {
     this.#abort.abort()
     const { signal } = (this.#abort = new AbortController())
+    this.#leads = leads
     this.#running = this.#running.then(async () => {
-      this.#leads = leads
       this.#scannedEpoch = this.#failure = undefined
-      while (!signal.aborted) await sleep(this.#context.env, await this.#attempt(signal), signal)
+      while (!signal.aborted)
+        await sleep(this.#context.env, await this.#inTurn(() => this.#attempt(signal)), signal)
     })
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#turn.then(work)
+    this.#turn = Promise.allSettled([done]).then(() => undefined)
+    return done
   }
 
   /** Resolves to the pause before the next attempt. */
@@ -141,16 +173,24 @@ export class BackupSchedule {
 
   async #takeIfDue(signal: AbortSignal): Promise<void> {
     const { epoch } = this.#context.store
-    const scan = () => (this.#scanning = this.#series.scan(this.#nowMs))
-    if (epoch !== this.#scannedEpoch) this.#last = await scan()
+    if (epoch !== this.#scannedEpoch) this.#last = await this.#scan()
     this.#scannedEpoch = epoch
     const isRepaired = this.#last?.usersError !== undefined && (await this.#series.canReadUsers())
-    if (this.#dueInMs > 0 && !isRepaired) return
+    if (this.#dueInMs === 0 || isRepaired) await this.#take(signal)
+  }
+
+  #scan(): Promise<Taken | undefined> {
+    return (this.#scanning = this.#series.scan(this.#nowMs))
+  }
+
+  async #take(signal: AbortSignal): Promise<Written> {
     // The directory may have been mounted since the last scan.
-    await scan()
+    await this.#scan()
     signal.throwIfAborted()
-    this.#last = await this.#series.add(untilAborted(this.#source(), signal), this.#nowMs)
+    const written = await this.#series.add(untilAborted(this.#source(), signal), this.#nowMs)
+    this.#last = written
     recordBackup(this.#context)
+    return written
   }
 
   /** The leading server may lack the option, and would then report nothing. */

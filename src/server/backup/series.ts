@@ -28,6 +28,11 @@ export interface Taken {
   readonly keptBecause?: string | undefined
 }
 
+/** A backup that this process has written. */
+export interface Written extends Taken {
+  readonly folder: string
+}
+
 /** The dated backups in the directory of the option `backup`. They are the only stored state of the schedule. */
 export class BackupSeries {
   readonly dir: string
@@ -118,7 +123,7 @@ export class BackupSeries {
   }
 
   /** Writes a backup, and removes those that it replaces. Call {@link scan} first. */
-  async add(bytes: AsyncIterable<Uint8Array>, startedMs: number): Promise<Taken> {
+  async add(bytes: AsyncIterable<Uint8Array>, startedMs: number): Promise<Written> {
     const [{ logger }, encryption] = [this.#context.options, this.#encryption]
     const name = datedName(new Date(startedMs))
     const folder = join(this.dir, name)
@@ -144,6 +149,6 @@ export class BackupSeries {
       keptBecause: messageOf(error),
     }))
     logger?.info({ folder, records: manifest.records, ...rotation }, 'a backup is stored')
-    return { startedMs, usersError, keptBecause: rotation.keptBecause }
+    return { folder, startedMs, usersError, keptBecause: rotation.keptBecause }
   }
 }

@@ -4,6 +4,7 @@ import { postgresStore } from '../../../src/postgres.ts'
 import { lastBackupMs } from '../../../src/server/backup/last.ts'
 import { datedBackups } from '../../../src/server/backup/rotation.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
 import { dataOf, serverOn, started } from '../../features/postgres/nodes.ts'
 import { newName, withPostgres } from '../../features/postgres/scene.ts'
 import { SkippingClock } from '../../state/feed/scene.ts'
@@ -20,6 +21,10 @@ describe('on PostgreSQL', () => {
     await expect.poll(() => datedBackups(dir)).toHaveLength(1)
     await first.state.set('a/1', 1)
     expect(await datedBackups(otherDir)).toEqual([])
+    expect(await run(['backup', '--now', '--url', second.url])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('another server of its store takes them') as string,
+    })
     await first.close()
     await expect.poll(() => datedBackups(otherDir)).toHaveLength(1)
     expect(findingsOf(second)).toBe('')

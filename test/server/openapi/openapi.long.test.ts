@@ -193,6 +193,7 @@ test('responses match the OpenAPI document: import, export, and the pivot protoc
   const backup = '/_skerry/backup'
   expect((await node.ask(backup, backup)).status).toBe(200)
   expect((await node.ask(backup, `${backup}?data=/elsewhere`)).status).toBe(409)
+  expect((await node.ask(`${backup}/now`, `${backup}/now`, { method: 'POST' })).status).toBe(409)
   const route = '/_pivot/pivot/{path}'
   const pivot = async (status: number, path: string, init: RequestInit = {}) =>
     expect((await node.ask(route, `/_pivot/pivot/${path}`, init)).status).toBe(status)

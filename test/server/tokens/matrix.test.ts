@@ -72,6 +72,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/export': ['operator'],
   'GET /_skerry/backup': ['operator'],
   'POST /_skerry/backup': ['operator'],
+  'POST /_skerry/backup/now': ['operator'],
   'POST /_skerry/import': ['operator', { body: line }],
   'POST /_skerry/compare': [DELETERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
   'POST /_skerry/validate': [WRITERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
