@@ -55,6 +55,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
     { names: ['enroll'], load: async () => (await import('./admin/enroll.ts')).addEnroll },
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addUserCommands },
+    { names: ['account'], load: async () => (await import('./admin/account.ts')).addAccount },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
     { names: ['devices'], load: async () => (await import('./admin/devices.ts')).addDevices },
     { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },

@@ -78,6 +78,10 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['import', 'ENTRIES'],
   ['import', 'RECORDS', '--into', 'a/*'],
   ['backup', 'FILE'],
+  ['backup', '--now'],
+  ['account', 'show', 'a'],
+  ['account', 'delete', 'a'],
+  ['account', 'restore-team', 'a', '--owner', 'b'],
   ['cluster', 'members'],
   ['cluster', 'join'],
   ['cluster', 'leave'],
@@ -109,7 +113,9 @@ test('the table has every command that asks a node', async () => {
         ? [name]
         : []
   const named = COMMANDS.map(([first, second]) =>
-    ['cluster', 'events', 'file', 'webhook'].includes(first!) ? `${first} ${second}` : first,
+    ['account', 'cluster', 'events', 'file', 'webhook'].includes(first!)
+      ? `${first} ${second}`
+      : first,
   )
   expect([...new Set(named)].sort()).toEqual(leaves(program, '').sort())
 })

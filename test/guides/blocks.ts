@@ -43,7 +43,6 @@ export const RUN_ELSEWHERE = [
   ['docs/features/postgres.md', '--postgres-replace', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
-  ['docs/reference/accounts.md', 'forceAllowId', 'test/features/accounts/restore.test.ts'],
   ['docs/sync.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   ['docs/operate/backup.md', 'recover --devices', 'test/server/recovery/recovery.long.test.ts'],
   ['docs/operate/backup.md', 'recover --from', 'test/cli/recover.test.ts'],

@@ -18,6 +18,7 @@ import { operations as operator } from '../../src/server/operator/plugin.ts'
 import { operations as transfer } from '../../src/features/transfer/plugin.ts'
 import { operations } from '../../src/server/openapi/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
+import { operations as accounts } from '../../src/features/accounts/server/operator-routes.ts'
 import { operations as files } from '../../src/features/files/server/routes.ts'
 import { operations as users } from '../../src/features/users/server/route.ts'
 import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
@@ -99,6 +100,7 @@ export function routesPage(): string {
     ...rollouts,
     ...files,
     ...users,
+    ...accounts,
     ...webhooks,
   })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [

@@ -19,6 +19,20 @@ export const commandErrors = {
       `the node at ${excerpt(url)} ${part === 'cluster' ? 'is in no cluster' : 'keeps no events'}; ` +
       `start it with ${flag}, or name another with --url`,
   },
+  ACCOUNTS_ABSENT: {
+    status: 404,
+    message: (url: string) =>
+      `the node at ${excerpt(url)} has no accounts, since it does not call addAccounts; name another with --url, or use 'skerry person' for the users of a token file`,
+  },
+  ACCOUNT_NOT_FOUND: {
+    status: 404,
+    message: (user: string) =>
+      `no account has the id or address '${excerpt(user)}'; check it, or have its user sign up again`,
+  },
+  TEAM_NOT_RESTORED: {
+    status: 409,
+    message: (team: string, why: string) => `the team '${excerpt(team)}' is not restored: ${why}`,
+  },
   WITHHELD_UNKNOWN: {
     status: 404,
     message: (chosen: string, from?: string) =>

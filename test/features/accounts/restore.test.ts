@@ -1,9 +1,7 @@
-import { runInThisContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
-import { read } from '../../repo/sources.ts'
 import { OPERATOR, signUp, startApp } from './scene.ts'
 
 test("a restore says what is back, and the manual's steps recover a newer user and team", async () => {
@@ -26,7 +24,7 @@ test("a restore says what is back, and the manual's steps recover a newer user a
   expect(stderr).toContain('Deleted accounts, removed members and old passwords are back')
   const app = await startApp({}, { data, port: before.port })
   expect([await ada.write(), await bob.write(), await bob.tryPassword()]).toEqual([401, 401, 200])
-  await (await app.auth.$context).internalAdapter.deleteUser(bob.id)
+  await skerry('account', 'delete', bob.id)
   expect(await bob.write()).toBe('account-deleted')
 
   ada = await signUp(app, 'ada')
@@ -34,11 +32,7 @@ test("a restore says what is back, and the manual's steps recover a newer user a
   const listing = async () => (await skerry('recover', '--devices', '--dry-run')).stdout
   await expect.poll(listing).toContain('skipped')
   for (const id of [trip, ada.id]) expect(await listing()).toContain(id)
-  const [, code] = /```js\n(.*?)```/s.exec(read('docs/reference/accounts.md'))!
-  const addTeam = runInThisContext(`async (auth, organizationId, userId) => {${code}}`) as (
-    ...given: unknown[]
-  ) => Promise<void>
-  await addTeam(app.auth, trip, ada.id)
+  await skerry('account', 'restore-team', trip, '--owner', ada.id)
   await skerry('recover', '--devices', '--wait')
   expect((await app.node.state.get(`trips/${trip}/plan`))?.data).toBe('at nine')
 })

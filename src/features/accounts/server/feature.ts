@@ -1,6 +1,7 @@
 import type { Auth } from 'better-auth'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import type { NodeContext } from '../../../server/feature.ts'
+import { namedPlugin } from '../../../server/http/plugin.ts'
 import { retryAfterDamage, untilSalvaged } from '../../../server/salvage.ts'
 import type { Server } from '../../../server/server.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
@@ -9,7 +10,9 @@ import { Cleaner } from './cleaner.ts'
 import { Database } from './database/database.ts'
 import { refuseDeletedIds } from './deletion.ts'
 import { Limits } from './limits.ts'
-import type { AccountOptions } from './options.ts'
+import { AccountOperator } from './operator.ts'
+import { operations, operatorRoutes } from './operator-routes.ts'
+import { type AccountOptions, pluginIn } from './options.ts'
 import { authRoute } from './route.ts'
 import { AccountTokens } from './tokens.ts'
 
@@ -52,10 +55,26 @@ export async function openAccounts(
     if (changes.some(({ model, after }) => model === 'member' || (model === 'session' && !after)))
       authentication.endWithdrawn()
     if (changes.some(({ model, after }) => model === 'deleted' && after?.['isDue'])) cleaner.wake()
+    // A restore forgets the later deletions, so the operator repeats them from the log.
+    for (const { model, before, after } of changes) {
+      if (model === 'deleted' && !before && after?.['model'] === 'user')
+        context.options.logger?.info({ user: after.id }, 'an account was deleted')
+    }
   }
+  const plugin = pluginIn(options, 'organization')
+  const teams = plugin && (plugin.options ?? {})
+  const operator = new AccountOperator({ auth, database, authentication, teams })
   node.use({
     name: 'accounts',
-    routes: (app) => authRoute(app, auth.handler, options, context.options.logger),
+    operations,
+    routes(app) {
+      authRoute(app, auth.handler, options, context.options.logger)
+      // A scope of their own, since they read bodies in another way.
+      const routes = namedPlugin('account commands', async (scope) =>
+        operatorRoutes(scope, operator),
+      )
+      void app.register(routes)
+    },
     status: () => ({ users: limits.users, pendingDeletions: cleaner.due.length }),
     diagnose: () => ({ findings: [...findings(node.id, cleaner, limits, failedMails)] }),
     start: () => cleaner.start(),
