@@ -193,3 +193,27 @@ test('a node that is added after a removal reports that it is being filled', asy
   await sweep()
   expect([...seen].join()).toBe('')
 })
+
+test('the removal of a member that was down for long is confirmed without the backoff of its outage', async () => {
+  const site = await Site.of({ replicationFactor: 3 }, 'a1', 'a2', 'a3')
+  await site.put('a1', 20)
+  site.away.add('a3')
+  await site.put('a1', 1)
+  await site.env.advance(3_600_000)
+  await site.remove('a3')
+  await site.env.advance(15_000)
+  expect(['a1', 'a2'].filter((id) => site.at(id).status().restoring)).toEqual([])
+})
+
+test('a hint is retried soon if a member that was down for long refuses it at its return', async () => {
+  const site = await Site.of({ replicationFactor: 3 }, 'a1', 'a2', 'a3')
+  site.away.add('a3')
+  site.at('a1').setAvailable('a3', false)
+  const [key] = await site.put('a1', 1)
+  await site.env.advance(3_600_000)
+  site.at('a1').setAvailable('a3', true)
+  await site.env.advance(1000)
+  site.away.clear()
+  await site.env.advance(15_000)
+  expect(site.holders(key!)).toContain('a3')
+})

@@ -219,9 +219,9 @@ describe('hints', () => {
     await coordinator.put('k', 1, 'ONE')
     await pass(70_000, 10_000)
     coordinator.addPeer({ id: 'b' })
-    await pass(80_000, 10_000)
+    await coordinator.settled()
     sent.length = 0
-    await pass(20_000, 10_000)
+    await pass(10_000, 10_000)
     expect(sent).toContain('b')
   })
 })

@@ -71,6 +71,7 @@ export class AntiEntropy {
   #copied = 0
   /** Retries in a row that made no progress. */
   #fruitlessRetries = 0
+  #isRetrying = false
   #cancelRetry: CancelTimer | undefined
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
@@ -200,7 +201,7 @@ export class AntiEntropy {
 
   /** Starts handoff and repair for a peer that has joined or returned. */
   peerReturned(target: string): void {
-    this.#fruitlessRetries = 0
+    this.#endBackoff()
     if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOff(target))
     if (this.underReplicated.size > 0) this.runInBackground(() => this.#repairUnderReplicated())
   }
@@ -217,6 +218,7 @@ export class AntiEntropy {
     } finally {
       this.#sharedSweeps--
       // Only another sweep can tell whether the other nodes have done their shares.
+      this.#endBackoff()
       this.#scheduleRetry()
     }
   }
@@ -312,6 +314,16 @@ export class AntiEntropy {
     }
   }
 
+  /** Brings the next retry forward, since the outage that its pause has grown with is over. */
+  #endBackoff(): void {
+    const hasBackedOff = this.#fruitlessRetries > 0
+    this.#fruitlessRetries = 0
+    if (!hasBackedOff || this.#isRetrying) return
+    this.#cancelRetry?.()
+    this.#cancelRetry = undefined
+    this.#scheduleRetry()
+  }
+
   /** Schedules a retry if hints or missing replicas remain. Backs off while there is no progress. */
   #scheduleRetry(): void {
     const isIdle = this.hints.total === 0 && this.underReplicated.size === 0 && !this.isRestoring
@@ -322,7 +334,9 @@ export class AntiEntropy {
     this.#cancelRetry = env.setTimer(delayMs, () => {
       this.runInBackground(async () => {
         const before = this.hints.total + this.underReplicated.size
+        this.#isRetrying = true
         await this.#retry().finally(() => {
+          this.#isRetrying = false
           this.#cancelRetry = undefined
           const better = this.hints.total + this.underReplicated.size < before
           this.#fruitlessRetries = better ? 0 : this.#fruitlessRetries + 1
