@@ -559,7 +559,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     ]
     const isRestoring =
       this.#antiEntropy.isRestoring || (this.#antiEntropy.isFilling && !this.#store?.isRefilling)
-    const { maxUnderReplicated } = this.#options
+    const { maxUnderReplicated, replicationFactor } = this.#options
+    const missingMembers = this.#peers.isComplete ? replicationFactor - 1 - this.#peers.size : 0
     const underReplicated = this.#antiEntropy.underReplicated.size
     return {
       peers: this.#peers.size,
@@ -574,6 +575,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       hints: this.#antiEntropy.hints.total,
       underReplicated,
       ...(underReplicated > 0 && maxUnderReplicated < Infinity && { maxUnderReplicated }),
+      ...(underReplicated > 0 && missingMembers > 0 && { missingMembers }),
       puts: this.#puts.total,
       repair: this.#antiEntropy.repaired,
       handedOff: this.#handedOff,

@@ -61,6 +61,8 @@ export interface CoordinatorStatus {
   readonly underReplicated: number
   /** The value of `underReplicated` at which puts are refused; absent without a limit, or while that is 0. */
   readonly maxUnderReplicated?: number
+  /** How many members the cluster is short of `replicationFactor`; absent if none, or while `underReplicated` is 0. */
+  readonly missingMembers?: number
   readonly puts: PutCounts
   /** Counts of anti-entropy repairs since startup, both requested and automatic. */
   readonly repair: RepairCounts

@@ -211,7 +211,9 @@ test('a shared consumer waits for a member on 0.6.0, and keeps its progress thro
   const worker = a.cluster.worker('a')
   await worker.start()
   const shared = a.events.consume('totals', handler, { ...FAST, worker })
-  await expect.poll(() => shared.status().shared?.blocked).toContain('on c; start or upgrade')
+  await expect
+    .poll(() => shared.status().shared?.blocked)
+    .toMatch(/on c; calls to c fail.* 0\.6\.0/)
   await a.events.put(generateKey(), 2)
   await expect.poll(() => handled).toEqual([1, 2])
   await unshared.close()

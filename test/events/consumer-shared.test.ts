@@ -177,3 +177,15 @@ test('a poll is no snapshot, so a node that has only the later of two events can
   await env.advance(3000)
   expect(handled).toEqual(keys.toReversed())
 })
+
+test('a blocked consumer advises starting only the members that are down', async () => {
+  const { site, env, work, consume } = await group()
+  await work('a1')
+  site.away.add('a2').add('a3')
+  const consumer = consume('a1')
+  await env.advance(2000)
+  expect(consumer.status().shared?.blocked).toMatch(/on a2 and a3; calls to a2 and a3 fail[^;]*$/)
+  site.at('a1').setAvailable('a3', false)
+  await env.advance(2000)
+  expect(consumer.status().shared?.blocked).toMatch(/; start a3; calls to a2 fail/)
+})

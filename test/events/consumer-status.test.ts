@@ -126,3 +126,17 @@ test('a peer that does not answer an inquiry is a finding until it answers', asy
   await site.env.advance(60_000)
   expect(findings(site)).toEqual([])
 })
+
+test('the finding of an event that will be a dead letter does not advise skipping it', async () => {
+  const site = await Site.of({}, 'a1')
+  await site.put('a1', 1)
+  const [handler, deadLetter] = [vi.fn(), vi.fn()]
+  for (const call of [handler, deadLetter]) call.mockRejectedValue(new Error('down'))
+  const consumer = site.at('a1').on('error', vi.fn()).consume('billing', handler, { deadLetter })
+  await site.env.advance(10_000)
+  const attemptsLeft = 10 - handler.mock.calls.length
+  expect(consumer.status().stuck).toMatchObject({ attemptsLeft })
+  expect(findings(site).join()).toContain(`a dead letter after ${attemptsLeft} more attempts`)
+  await site.env.advance(HOUR_MS)
+  expect(findings(site).join()).toContain('deadLetter has not taken it')
+})

@@ -194,6 +194,20 @@ test('a node that is added after a removal reports that it is being filled', asy
   expect([...seen].join()).toBe('')
 })
 
+test('a cluster with fewer members than replicas advises adding one, and no sweep', async () => {
+  const site = await Site.of({ replicationFactor: 3 }, 'a1', 'a2', 'a3')
+  await site.put('a1', 5)
+  await site.remove('a3')
+  await site.env.advance(15_000)
+  const { findings: found } = diagnoseEvents('a1', site.at('a1').status(), 0)
+  expect(found).toMatchObject([{ kind: 'events', command: 'skerry cluster members' }])
+  expect(found![0]!.advice).toMatch(/^The cluster needs 1 more member .* Add one/)
+  await site.start('a4')
+  expect(site.at('a1').status().missingMembers).toBeUndefined()
+  await site.env.advance(15_000)
+  expect(findings(site, 'a1')).toEqual([])
+})
+
 test('the removal of a member that was down for long is confirmed without the backoff of its outage', async () => {
   const site = await Site.of({ replicationFactor: 3 }, 'a1', 'a2', 'a3')
   await site.put('a1', 20)

@@ -39,7 +39,7 @@ function memberFinding({ name, state, members = [] }: MembershipStatus): Finding
     ...{ kind: 'cluster', urgency: isLost ? 'now' : 'later', command: 'skerry cluster members' },
     says: `The cluster '${name}' lacks ${out.length} of ${counted(members.length, 'member')}: ${listed(states)}.`,
     advice:
-      'Start them. Only if one is gone for good, remove it by skerry cluster leave: events that no other member has are then given up.',
+      'Start them. Only if one is gone for good, start a new machine under its id, or remove it by skerry cluster leave: events that no other member has are then given up.',
   }
 }
 

@@ -36,6 +36,8 @@ export interface ConsumerStatus {
     readonly key: string
     readonly failures: number
     readonly forMs: number
+    /** Present if the handler has failed and there is a `deadLetter`. At 0, that function fails too, or is running. */
+    readonly attemptsLeft?: number
     /** Present if the handler got several events. `key` is then the first, and any of them may be the cause. */
     readonly batch?: { readonly events: number; readonly lastKey: string }
   }

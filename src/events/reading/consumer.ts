@@ -110,6 +110,15 @@ interface Batch {
   readonly next: readonly string[]
 }
 
+/** The events that are being handled. */
+interface Handling {
+  readonly keys: readonly string[]
+  /** The monotonic time of the first attempt. */
+  readonly sinceMs: number
+  failures: number
+  attemptsLeft?: number | undefined
+}
+
 const POLL_MS = 1_000
 /** Overlap between consecutive polls of a node that can't tell which events are new, and after a restart. */
 const OVERLAP_MS = 10_000
@@ -188,9 +197,7 @@ export class Consumer {
   #lateScanAt = -Infinity
   /** The peers of the last scan for late events, if that may have missed some. It is repeated once they change. */
   #incompleteWith: readonly PlacedPeer[] | undefined
-  /** The keys of the events that are being handled, with the monotonic time of the first attempt. */
-  #current:
-    { readonly keys: readonly string[]; readonly sinceMs: number; failures: number } | undefined
+  #current: Handling | undefined
   /** The wall time from which events may be unhandled; undefined once a poll has handled all. */
   #behindSinceMs: number | undefined
   readonly #stop: ConsumerStop
@@ -248,9 +255,10 @@ export class Consumer {
   status(): ConsumerStatus {
     const { env } = this.#host
     const nowMs = wallMs(env)
-    const { keys = [], failures = 0, sinceMs = Infinity } = this.#current ?? {}
+    const { keys = [], failures = 0, sinceMs = Infinity, attemptsLeft } = this.#current ?? {}
     const [key] = keys
     const batch = keys.length > 1 && { batch: { events: keys.length, lastKey: keys.at(-1)! } }
+    const left = attemptsLeft !== undefined && { attemptsLeft }
     const forMs = Math.round(env.monotonicMs() - sinceMs)
     const isStuck = key !== undefined && (failures >= STUCK_FAILURES || forMs >= STUCK_MS)
     const expired = this.#unread.expired(this.#host.start())
@@ -261,7 +269,7 @@ export class Consumer {
       lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs), nowMs - waitingMs),
       ...(this.#share && { shared: this.#share.status }),
       ...(this.#deadLetters > 0 && { deadLetters: this.#deadLetters }),
-      ...(isStuck && { stuck: { key, failures, forMs, ...batch } }),
+      ...(isStuck && { stuck: { key, failures, forMs, ...left, ...batch } }),
       ...(expired && { expired }),
       ...(alsoOn.length > 0 && { alsoOn }),
     }
@@ -463,9 +471,9 @@ export class Consumer {
     // A new consumer looks the same as one whose disk was replaced, so this reports both, and stops neither.
     if (first < this.#replayBelow) this.#host.replay(this.name, first)
     this.#replayBelow = ''
-    const current = (this.#current = { keys, sinceMs: env.monotonicMs(), failures: 0 })
+    const current: Handling = (this.#current = { keys, sinceMs: env.monotonicMs(), failures: 0 })
     this.#behindSinceMs = keyTimeMs(first) ?? wallMs(env)
-    const [share, { deadLetter }] = [this.#share, this.#options]
+    const [share, { deadLetter, maxAttempts = MAX_ATTEMPTS }] = [this.#share, this.#options]
     let attempts = 0
     let isDelivered = false
     let counted: RecordChange[] | undefined
@@ -491,8 +499,9 @@ export class Consumer {
       } catch (error) {
         if (this.#stop.hasCaused(error)) break
         this.#host.failed(error)
-        if (deadLetter && attempts > 0 && !isDelivered && batch.length > 1)
-          return this.#handleHalves({ events: batch, next })
+        const maySetAside = deadLetter && attempts > 0 && !isDelivered
+        if (maySetAside && batch.length > 1) return this.#handleHalves({ events: batch, next })
+        current.attemptsLeft = maySetAside ? Math.max(0, maxAttempts - attempts) : undefined
         if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, first, error)
         await sleep(env, backoffMs(current.failures, env.random()), this.#closing.signal)
       }

@@ -244,9 +244,15 @@ export class ProgressCopy {
   }
 
   #blockOnSilent(ids: readonly string[]): SkerryError {
-    return this.#block(
-      `it needs the progress on ${listed(ids)}; start or upgrade ${ids.length === 1 ? 'that member' : 'those members'}`,
-    )
+    const up = ids.filter((id) => this.#host.peers.get(id)?.available)
+    const down = ids.filter((id) => !up.includes(id))
+    const parts = [
+      `it needs the progress on ${listed(ids)}`,
+      down.length > 0 && `start ${listed(down)}`,
+      up.length > 0 &&
+        `calls to ${listed(up)} fail or time out, so check for a crash, overload, a network fault, or version 0.6.0 or older`,
+    ]
+    return this.#block(parts.filter((part) => part !== false).join('; '))
   }
 
   #block(why: string): SkerryError {

@@ -44,14 +44,26 @@ export function diagnoseEvents(
     })
   } else if (count > 0) {
     findings.push({
-      ...{ kind: 'events', urgency: 'later', action: 'Copy them now' },
+      ...{ kind: 'events', urgency: 'later', ...replicaRemedy(status) },
       says: `${counted(count, 'event')} ${count === 1 ? 'has' : 'have'} fewer copies than ${count === 1 ? 'it' : 'they'} should.`,
-      advice:
-        'Copies are made by themselves once enough nodes are there. If all members run, a sweep does it now.',
-      command: 'skerry events repair',
     })
   }
   return { findings }
+}
+
+function replicaRemedy({ missingMembers }: CoordinatorStatus) {
+  if (missingMembers === undefined) {
+    return {
+      action: 'Copy them now',
+      advice:
+        'Copies are made by themselves once enough nodes are there. If all members run, a sweep does it now.',
+      command: 'skerry events repair',
+    } as const
+  }
+  return {
+    advice: `The cluster needs ${counted(missingMembers, 'more member')} to hold all replicas. Add ${missingMembers === 1 ? 'one' : 'them'}, and the copies are made by themselves.`,
+    command: 'skerry cluster members',
+  }
 }
 
 /** Members need no link with each other, so each reports its peers too. */
@@ -102,9 +114,6 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
     const place = batch
       ? `a batch of ${batch.events} events, from ${key} to ${batch.lastKey}`
       : `the event ${key}`
-    const remedy = batch
-      ? 'restart the consumer with batchSize: 1 to find the event. Returning early would skip the rest of the batch'
-      : 'let it return for this event'
     findings.push({
       ...{
         kind: 'consumer',
@@ -112,7 +121,7 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
         ...(!batch && { command: `skerry events get ${key}` }),
       },
       says: `The consumer '${name}' on ${node} is stuck at ${place}.`,
-      advice: `${why}, and no later event is handled. Fix the handler, or ${remedy}. The log of ${node} has its errors.`,
+      advice: `${why}, and no later event is handled. ${stuckRemedy(stuck)}. The log of ${node} has its errors.`,
     })
   }
   if (expired && nowMs - expired.noticedMs < MISSED_MS) {
@@ -124,4 +133,13 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
     })
   }
   return findings
+}
+
+function stuckRemedy({ batch, attemptsLeft }: NonNullable<ConsumerStatus['stuck']>): string {
+  if (batch)
+    return 'Fix the handler, or restart the consumer with batchSize: 1 to find the event. Returning early would skip the rest of the batch'
+  if (attemptsLeft === undefined) return 'Fix the handler, or let it return for this event'
+  return attemptsLeft > 0
+    ? `The event becomes a dead letter after ${counted(attemptsLeft, 'more attempt')}. If it is a good one, fix the handler or what it writes to`
+    : 'Its attempts are used up, but deadLetter has not taken it. Fix that function, or what it writes to'
 }

@@ -55,8 +55,7 @@ function memberFindings({ name, node, shared }: ConsumerStatus & { node: string 
     findings.push({
       ...{ kind: 'consumer', urgency: 'now' },
       says: `The shared consumer '${name}' on ${node} is blocked: ${shared.blocked}.`,
-      advice:
-        'It needs a majority of the members, all of them at its first start, and the same options everywhere. It then goes on by itself.',
+      advice: 'Its share of the events waits. It goes on by itself once that ends.',
     })
   }
   if (shared?.unattendedKeys !== undefined) {
