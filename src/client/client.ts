@@ -160,8 +160,11 @@ export class Client {
       scope: () => this.#scope(),
       isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
     })
-    Object.defineProperty(this, OPEN_CHANNEL, { value: this.#openChannel.bind(this) })
-    Object.defineProperty(this, SAVE_AT_UNLOAD, { value: this.#offline?.saveAtUnload })
+    // A proxy that binds the client's methods may not do so for a fixed property.
+    Object.defineProperties(this, {
+      [OPEN_CHANNEL]: { value: this.#openChannel.bind(this), configurable: true },
+      [SAVE_AT_UNLOAD]: { value: this.#offline?.saveAtUnload, configurable: true },
+    })
     this.#connection = new Connection(resolved, {
       identity,
       dialing: () => (this.#placeholders.mayReceive = true),

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import * as Y from 'yjs'
+import { presence } from '../../../src/client.ts'
 import { encodeCopy } from '../../../src/client/yjs/format.ts'
 import { deleteDocument, SkerryProvider } from '../../../src/yjs.ts'
 import { runningNode } from '../../server/running.ts'
@@ -33,6 +34,21 @@ test.each([true, false])(
     await expect(ada.save('late')).rejects.toMatchObject({ code: 'SKERRY_DOCUMENT_CLOSED' })
   },
 )
+
+test('a provider takes an offline client in a proxy that binds its methods', async () => {
+  const node = await runningNode()
+  const traced = new Proxy(connected(node.url, { offline: true }), {
+    get(client, key): unknown {
+      const value: unknown = Reflect.get(client, key)
+      return typeof value === 'function' ? value.bind(client) : value
+    },
+  })
+  await (await open(traced)).save('soup')
+  expect((await open(connected(node.url))).read()).toBe('soup')
+  const room = presence(traced, PATH, { typing: true })
+  expect(room.failure).toBeUndefined()
+  room.close()
+})
 
 test('initial content appears once, and a reader does not store it', async () => {
   const node = await runningNode()
