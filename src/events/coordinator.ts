@@ -207,9 +207,12 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       if (this.#state === 'opening') this.#state = 'open'
       this.#retention?.check()
     })
-    if (nodes) this.#antiEntropy.runInBackground(() => this.#consumers.stopped.open())
-    // Its timer must not keep a program alive that closes only its log.
-    this.#store?.addCloseListener?.(() => this.#consumers.stopped.close())
+    // The timer for stopped consumers must not keep a program alive that closes only its store.
+    const { stopped } = this.#consumers
+    if (nodes && this.#store?.addCloseListener) {
+      this.#store.addCloseListener(() => stopped.close())
+      this.#antiEntropy.runInBackground(() => stopped.open())
+    } else stopped.close()
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 

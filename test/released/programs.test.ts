@@ -1,4 +1,4 @@
-import { describe, expect, expectTypeOf, test } from 'vitest'
+import { describe, expect, expectTypeOf, test, vi } from 'vitest'
 import type {
   CountOptions,
   CountQuery,
@@ -7,10 +7,12 @@ import type {
   SyncState,
   Where,
 } from '../../src/client.ts'
+import { createCoordinator, MemoryEngine, openEventLog } from '../../src/events.ts'
 import { skerryError } from '../../src/index.ts'
 import type { UseWatchOptions } from '../../src/react.ts'
 import { connected } from '../client/connected.ts'
 import { lineTo } from '../client/offline/tablet.ts'
+import { VirtualEnv } from '../events/sim/env.ts'
 import { tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -218,4 +220,25 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
     expect(await state.list('sales/*')).toHaveLength(2)
     expect((await state.get('stock/lamp'))?.data).toEqual({ left: 4 })
   })
+})
+
+test('a program with its own store of events has no timer left once it has closed its consumer', async () => {
+  const env = new VirtualEnv()
+  const log = await openEventLog(new MemoryEngine(), { env })
+  const store = {
+    put: log.put.bind(log),
+    checkReplica: log.checkReplica.bind(log),
+    writeReplica: log.writeReplica.bind(log),
+    readReplica: log.readReplica.bind(log),
+    rangeReplicas: log.rangeReplicas.bind(log),
+  }
+  const transport = { put: vi.fn(), get: vi.fn(), range: vi.fn() }
+  const events = createCoordinator(store, { env, transport })
+  const consumer = events.consume('totals', vi.fn())
+  await env.advance(5000)
+  await env.pass(consumer.close())
+  log.close()
+  await env.advance(5000)
+  expect(env.timers).toBe(0)
+  expect(events.status()).not.toHaveProperty('stoppedConsumers')
 })

@@ -147,7 +147,7 @@ export interface ReplicaStore {
   hourDigest?(hour: string): PrefixDigest | undefined
   /** Discards the digests of the hours of these keys. */
   damaged?(keys: readonly string[]): void
-  /** Calls the listener when the store is closed. */
+  /** Calls the listener when the store is closed. Without it, stopped consumers are not listed. */
   addCloseListener?(listener: () => void): void
 }
 

@@ -52,6 +52,7 @@ export class StoppedConsumers {
   }
 
   add(name: string): void {
+    if (this.#isClosed) return
     this.#waiting.set(name, {})
     this.#measureSoon()
   }
