@@ -80,7 +80,7 @@ export interface PendingWrite {
   /** Set if the node is to check a patch of this write for mistakes, since the device may not know its entry. */
   readonly checked?: true
   /** Internal. Set on a refused creation if this device has deleted its path since. */
-  readonly isDeleted?: true
+  readonly isDeleted?: boolean
   /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */
   readonly stepMs?: number | null
   /** Internal. For each part of the write: the timestamp of the version that the device had, and a number that grows. */

@@ -1,6 +1,8 @@
 import { Gauge } from 'prom-client'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
+import type { PendingWrite } from '../../src/client.ts'
 import { createCluster } from '../../src/cluster.ts'
+import { Site } from '../events/site.ts'
 import { runningNode } from '../server/running.ts'
 
 // Programs of 0.6.0 may use names that were free then.
@@ -23,4 +25,15 @@ test('a program can keep its own fields on a worker', async () => {
   await cluster.start()
   const own = { assignments: ['a'], share: 'half' }
   expect(Object.assign(cluster.worker('a'), own)).toMatchObject(own)
+})
+
+test('a program can keep its own signal on a consumer', async () => {
+  const consumer = (await Site.of({}, 'a1')).at('a1').consume('totals', vi.fn())
+  const { signal } = new AbortController()
+  expect(Object.assign(consumer, { signal }).signal).toBe(signal)
+  await consumer.close()
+})
+
+test("a program's type can add `isDeleted` to a pending write", () => {
+  expectTypeOf<Omit<PendingWrite, 'isDeleted'> & { isDeleted: boolean }>().toExtend<PendingWrite>()
 })

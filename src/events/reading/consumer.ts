@@ -187,6 +187,14 @@ export class Consumer {
   readonly #poll: Poll = { marks: new Map(), recent: '', gaps: 0 }
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
+  /**
+   * Aborts as soon as the consumer or its node begins to stop. Pass it to what the handler waits for, so that the stop
+   * need not wait. If the handler then throws, its events are delivered again at the next start.
+   *
+   * @example
+   * const consumer = events.consume('billing', ({ key }) => bill(key, { signal: consumer.signal }))
+   */
+  readonly signal: AbortSignal
   #isOpen = false
   /** A first event below this key may have been handled on another disk. Empty if no check is due. */
   #replayBelow = ''
@@ -226,18 +234,8 @@ export class Consumer {
     this.#search = host.newSearch()
     this.#stop = host.stop ?? new ConsumerStop(host.env)
     this.#closing = this.#stop.controller
+    this.signal = this.#closing.signal
     this.ended = this.#run()
-  }
-
-  /**
-   * Aborts as soon as the consumer or its node begins to stop. Pass it to what the handler waits for, so that the stop
-   * need not wait. If the handler then throws, its events are delivered again at the next start.
-   *
-   * @example
-   * const consumer = events.consume('billing', ({ key }) => bill(key, { signal: consumer.signal }))
-   */
-  get signal(): AbortSignal {
-    return this.#closing.signal
   }
 
   /**
