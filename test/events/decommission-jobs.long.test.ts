@@ -42,7 +42,9 @@ test('a decommission takes the puts of its jobs until they have moved, and names
   const command = skerry(a, 'cluster decommission b')
   await until(() => job.aborts === 1)
   finish.resolve()
-  expect((await command).stdout).toMatch(/skerry retire b.*skerry forget b/)
+  const { stdout, stderr } = await command
+  expect(stdout).toMatch(/^b is decommissioned: .* It may be stopped\.\n$/)
+  expect(stderr).toMatch(/skerry retire b.*skerry forget b/)
   expect(await all(a.events.scan())).toMatchObject([{ event: 'last reading' }])
 })
 

@@ -49,9 +49,9 @@ export async function decommission(
     `${id} is decommissioned: the other members have its ${count(events, 'event')} ` +
       `(${count(copied, 'copy', 'copies')} made). It may be stopped.`,
   )
-  await print(
+  writeErr(
     `If its database is linked with other nodes, first run 'skerry retire ${id}' at one of them. ` +
-      `After the stop, run 'skerry forget ${id}' there, or writes at QUORUM and ALL still count it.`,
+      `After the stop, run 'skerry forget ${id}' there, or writes at QUORUM and ALL still count it.\n`,
   )
 }
 
