@@ -11,6 +11,8 @@ test.each([
   ['{"a":"a","b":[{"a":1},{"a":"\\"a\\":}"}],"c":["a","a"]}', 0],
   ['{"a":{"b":"{"},"\\u0061" :2}', 1],
   ['{"a":true,"b":"x","a": true,"b":"x"}', 0],
+  ['{"a":["x"],"a":[ "x" ],"b":{"c":"\\""},"b":{"c":"\\""}}', 0],
+  ['{"a":{"b":1,"c":2},"a":{"b":1}}', 1],
   ['{"a":[1],"a":[2],"b":1.5,"b":1.6}', 2],
 ])('%s repeats %i names', (json, count) => {
   expect(repeatedNames(json, 'it')).toHaveLength(count)
@@ -43,7 +45,7 @@ test('the log, the status and an edit name the line of a repeated name', async (
 test('an edit keeps a repeated name, except in an object that it changes', async () => {
   const [path, warnings] = [`${await directory()}/tokens.json`, [] as string[]]
   const rules = '[{"role":"a","when":{"g":"y"}},{"role":"a","when":{"g":"$&","g":"y"}}]'
-  await writeFile(path, `{"roles":{"a":[],"a":[]},"claims":${rules}}`)
+  await writeFile(path, `{"roles":{"a":[{"verbs":["read"]}],"a":[]},"claims":${rules}}`)
   await editAccounts(
     path,
     ({ file }) => Object.assign(file.roles!, { b: [] }),
