@@ -134,6 +134,20 @@ describe('a shared scan', () => {
     },
   )
 
+  test('of several lists is followed by a pause, in which further users gather', async () => {
+    const { state, env, visit, scans, pass } = await filled(5)
+    const slowly = () => new Promise<void>((resolve) => env.setTimer(100, resolve))
+    scans.mockImplementation((...given) => visit(...given).then((seq) => slowly().then(() => seq)))
+    const loads = [keep(state, own(0)).loaded, keep(state, own(1)).loaded]
+    for (const n of [2, 3, 4]) {
+      await pass(150, 10)
+      loads.push(keep(state, own(n), `user ${n}`).loaded)
+    }
+    await pass(200, 10)
+    expect(await Promise.all(loads)).toEqual(Array(5).fill(1))
+    expect(scans).toHaveBeenCalledTimes(2)
+  })
+
   test('misses no list when its time slice ends amid an entry', async () => {
     const { state, env, pass } = await filled(3)
     let nowMs = 0

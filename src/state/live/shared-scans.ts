@@ -77,9 +77,8 @@ export class SharedScans {
       this.#waiting.delete(pattern)
       const sinceMs = this.#env.monotonicMs()
       if (batch.trees.size > 0) seq = await this.#scan(pattern, batch)
-      // While further users keep arriving, scans would run back to back, each for a few of them.
-      if (batch.trees.size > 1 && this.#waiting.has(pattern))
-        pauseMs = restAfter(this.#env.monotonicMs() - sinceMs)
+      // Several lists are the sign of a crowd. Without a pause, each scan would serve only one or two of its users.
+      if (batch.trees.size > 1) pauseMs = restAfter(this.#env.monotonicMs() - sinceMs)
     }
     const scanned = Promise.resolve(this.#busy.get(pattern))
       .then(() => this.#host.inTurn(first, scan))
