@@ -95,6 +95,24 @@ test('a device erases even unsent writes once the account is deleted, and tries 
   expect(device.hasDiary()).toBe(false)
 })
 
+test('a deleted account is erased without a socket, and is never shown as expired', async () => {
+  const device = await deviceAt(await started())
+  const statuses: string[] = []
+  device.account.subscribe(({ status }) => statuses.push(status))
+  // A closed client hears nothing from the node.
+  const client = device.client()
+  await client.close()
+  const erase = vi.spyOn(client, 'erase').mockResolvedValue()
+  const isDeleted = (token: unknown) => device.ada.must('skerry-is-deleted', { token })
+  expect(await isDeleted(device.ada.token)).toEqual({ isDeleted: false })
+  await device.ada.must('delete-user', { password: PASSWORD })
+  for (const forged of [`${device.ada.token}x`, '', 7])
+    expect(await isDeleted(forged)).toEqual({ isDeleted: false })
+  await device.account.refresh()
+  await device.until('signed-out')
+  expect([statuses, erase.mock.calls]).toEqual([['signed-out'], [[{ unsent: true }]]])
+})
+
 test('the next user gets another client, and the writes of an ended session wait for their user', async () => {
   const app = await started()
   const [device, bob] = [await deviceAt(app), await signUp(app, 'bob')]

@@ -161,6 +161,8 @@ export class Account<C extends UserClient = Client> {
       const ended = await this.#call('/skerry-sign-out', { session: before.session })
       answer = ended === 'unreached' ? ended : 'refused'
     }
+    // The client would hear of a deletion only when it reconnects, and the user may have closed the page by then.
+    const isDeleted = answer === 'refused' && before?.user && (await this.#isDeleted(before))
     await this.#inOrder(async () => {
       if (this.#isClosed || number < this.#answered) return
       this.#answered = number
@@ -170,6 +172,8 @@ export class Account<C extends UserClient = Client> {
       this.#cancelRetry?.()
       if (isOutdated) this.#onSignal()
       else if (answer === 'unreached') this.#cancelRetry = system.after(RETRY_MS, this.#onSignal)
+      else if (isDeleted && this.#opened?.saved.session === before.session && !this.#erasePauseMs)
+        this.#eraseDeleted(this.#opened)
       else if (answer === 'refused') this.#expired = before?.session
       else {
         const firstSession =
@@ -224,6 +228,11 @@ export class Account<C extends UserClient = Client> {
       () => true,
       () => false,
     )
+  }
+
+  async #isDeleted({ token }: Session): Promise<boolean> {
+    const answer = await this.#call<{ isDeleted: boolean }>('/skerry-is-deleted', { token })
+    return typeof answer === 'object' && answer.isDeleted === true
   }
 
   #leave(opened: Opened<C>, erase?: () => Promise<void>): Promise<void> {

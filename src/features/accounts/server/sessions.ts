@@ -13,6 +13,14 @@ export function sessionsPlugin(tokens: AccountTokens): BetterAuthPlugin {
         const { id, name, email } = user
         return { token: tokens.issue(session), session: session.id, user: { id, name, email } }
       }),
+      skerryIsDeleted: createAuthEndpoint(
+        '/skerry-is-deleted',
+        { method: 'POST' },
+        async (call) => {
+          const token = (call.body as { token?: unknown } | undefined)?.token
+          return { isDeleted: typeof token === 'string' && tokens.isOfDeletedUser(token) }
+        },
+      ),
       // Unlike `/sign-out`, this spares a newer session of the same browser, and fails if the store does.
       skerrySignOut: createAuthEndpoint('/skerry-sign-out', { method: 'POST' }, async (call) => {
         const { session } = await sessionOf(call)

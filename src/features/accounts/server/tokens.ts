@@ -71,12 +71,23 @@ export class AccountTokens implements AccountSource {
     return `${HEADER}${claims}.${sign(this.#secret, HEADER + claims)}`
   }
 
+  isOfDeletedUser(token: string): boolean {
+    const claims = this.#claimsOf(token)
+    return claims !== undefined && this.#parts.tables.get('deleted', claims.sub) !== undefined
+  }
+
+  /** Returns undefined unless this node has signed the token. */
+  #claimsOf(token: string): { sub: string; sid: string } | undefined {
+    const claims = token.split('.')[1] ?? ''
+    if (!isSame(token, this.#signed(claims))) return undefined
+    return JSON.parse(Buffer.from(claims, 'base64url').toString()) as { sub: string; sid: string }
+  }
+
   async #verify(token: string): Promise<Principal> {
     const { store, tables } = this.#parts
-    const claims = token.split('.')[1]!
-    if (!isSame(token, this.#signed(claims))) throw refusal('the one it brings is not known')
-    const text = Buffer.from(claims, 'base64url').toString()
-    const { sub, sid } = JSON.parse(text) as { sub: string; sid: string }
+    const claims = this.#claimsOf(token)
+    if (!claims) throw refusal('the one it brings is not known')
+    const { sub, sid } = claims
     await store.catchUp?.()
     // Only the marker of a deletion counts. A user who is merely missing may have been lost in a restore.
     if (tables.get('deleted', sub))
