@@ -28,6 +28,13 @@ const REFRESH_MS = 10_000
 /** Devices offer their copies again once no version has been superseded for this long. */
 const SUPERSEDED_MS = 500
 
+const WRITTEN: readonly CopyChange['outcome'][] = ['added', 'changed', 'deleted']
+
+/** The most versions of which a dry run remembers that some device may write them. */
+const MAX_WRITABLE = 10 * MAX_RECOVERY_PATHS
+
+const versionOf = ({ path, stamp }: Copy) => `${stamp} ${path}`
+
 interface KnownDevices {
   readonly unseen: UnseenDevices | undefined
   read(): Promise<unknown>
@@ -175,9 +182,20 @@ export class DeviceRecovery {
       await write(report, { ...request, deferRaw: () => withRaw.add(report) })
     for (const report of withRaw) if (!silent.has(report.device)) await write(report, request)
     const left = reported()
+    // A reader's copy is not needed if its author's device has it too. Listing it would suggest `--trust`.
+    const writable = new Set<string>()
+    for (const report of dryRun && !drop && !dismiss && left.length > 1 ? left : []) {
+      const isComplete = await this.#ask(report, request, uploads, ({ outcome }, copy) => {
+        if (WRITTEN.includes(outcome) && writable.size < MAX_WRITABLE) writable.add(versionOf(copy))
+      })
+      if (!isComplete) silent.add(report.device)
+    }
+    const listNeeded = (change: CopyChange, copy: Copy): void => {
+      if (change.outcome !== 'skipped' || !writable.has(versionOf(copy))) list(change, copy)
+    }
     for (const report of left) {
       const { device, user, count } = report
-      if (!silent.has(device) && (await this.#ask(report, request, uploads, list)))
+      if (!silent.has(device) && (await this.#ask(report, request, uploads, listNeeded)))
         result.asked.push(device)
       else result.absent.push({ device, user, count })
     }

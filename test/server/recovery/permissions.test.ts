@@ -54,6 +54,27 @@ test('the open app of a user who may only write keeps their lost write', async (
   expect(client.sync.state.setAside).toBe(1)
 })
 
+test("a dry run lists a reader's copy as skipped only if no device of its author has it", async () => {
+  const tokenFile = await tokenFileOf({
+    boss: EVERY_VERB,
+    ada: [{ verbs: ['read'] }],
+    bob: [{ verbs: ['read', 'write'] }],
+  })
+  const node = await LoneNode.open({ tokenFile })
+  const [ada, bob] = ['ada', 'bob'].map((name) => tablet({ keep, token: tokenOf(name) }))
+  for (const path of ['notes/1', 'notes/2']) await node.state.set(path, 'of both')
+  await (await bob!.visit(node)).close()
+  await node.state.set('notes/2', 'only with the reader')
+  await ada!.visit(node)
+  await node.startEmpty()
+  for (const device of [ada!, bob!]) await device.visit(node)
+  for (const flags of [['--dry-run'], []]) {
+    const { stdout } = await node.recover(...flags)
+    expect(stdout.match(/^skipped\t\S+/gm)).toEqual(['skipped\tnotes/2'])
+    expect(stdout).toContain('2 added, 1 skipped')
+  }
+})
+
 test.each([[['read']], [['read', 'write']]])(
   '--trust brings back the fetched file of a user who may %j',
   async (verbs) => {
