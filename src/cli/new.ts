@@ -9,8 +9,12 @@ import { writeOut } from './output.ts'
 export function addNew(program: Command): void {
   program
     .command('new')
-    .description('start a React project: a task board on one node, or a till with two')
-    .addArgument(new Argument('<starter>', 'the kind of project').choices(['board', 'till']))
+    .description(
+      'start a React project: a task board, a chat with sign-up, or a till with two nodes',
+    )
+    .addArgument(
+      new Argument('<starter>', 'the kind of project').choices(['board', 'chat', 'till']),
+    )
     .argument('<dir>', 'a new or empty folder')
     .action(async (starter: string, dir: string) => {
       await create(starter, dir).catch((error: unknown) => {
@@ -26,9 +30,14 @@ async function create(starter: string, dir: string): Promise<void> {
     throw skerryError('OPTION_INVALID', 'dir', dir, 'it is not empty; name a new folder')
   }
   const root = dirname(createRequire(import.meta.url).resolve('skerry/package.json'))
-  await cp(join(root, 'starters', starter), dir, { recursive: true })
+  // The starters with one node have the same build and deployment.
+  for (const part of starter === 'till' ? [starter] : ['shared', starter])
+    await cp(join(root, 'starters', part), dir, { recursive: true })
   // npm leaves files of this name out of packages.
-  await writeFile(join(dir, '.gitignore'), 'node_modules/\n/backups/\n/data/\n/dist/\n')
+  await writeFile(
+    join(dir, '.gitignore'),
+    'node_modules/\n.env\n/backups/\n/build/\n/data/\n/dist/\n',
+  )
   await copyPackage(root, join(dir, 'vendor', 'skerry'))
 }
 

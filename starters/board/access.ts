@@ -1,9 +1,9 @@
-// Who may do what. The file is written once; after that, change users by `npx skerry person`.
+// Who may do what. The sample users are written once; after that, change them by `npx skerry person`.
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { hashPassword } from 'skerry'
 
-const roles = {
+export const roles = {
   // A user with the role `member:design` may use everything below `teams/design`.
   member: [{ verbs: ['read', 'write', 'delete'], paths: ['teams/{team}/**'] }],
   manager: [{ verbs: ['read', 'write', 'delete', 'admin'] }],

@@ -1,18 +1,13 @@
-// Builds the page whenever it changes, and runs the node that serves it.
+// For development: builds the page whenever it changes, and runs the node that serves it.
 import { context } from 'esbuild'
 import { existsSync } from 'node:fs'
 import { createServer } from 'skerry'
 import { writeAccessFiles } from './access.ts'
+import { PAGE } from './build.ts'
+import { serve } from './hosting.ts'
 import { addSamples } from './samples.ts'
 
-const page = await context({
-  entryPoints: ['index.html', 'main.tsx', 'style.css', 'icon.svg'].map((name) => `page/${name}`),
-  loader: { '.html': 'copy', '.svg': 'copy' },
-  outdir: 'dist',
-  bundle: true,
-  minify: true,
-  format: 'esm',
-})
+const page = await context(PAGE)
 await page.rebuild()
 await page.watch()
 
@@ -31,12 +26,8 @@ const node = await createServer({
   backup: { dir: 'backups', every: '1d', keep: 14, withUsers: true },
 })
 if (isFirstStart) await addSamples(node)
-await node.listen()
+await serve(node)
 
 console.log(`Board:     ${node.url} (sign in as ada or bob)
 Dashboard: ${node.url}/_skerry/dashboard/ (sign in as manager)`)
 if (existsSync('data/passwords.txt')) console.log('The passwords are in data/passwords.txt.')
-
-for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.on(signal, () => node.close().then(() => process.exit()))
-}

@@ -1,5 +1,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type Browser as Chromium, type BrowserContext, chromium, type Page } from 'playwright-core'
+import {
+  type Browser as Chromium,
+  type BrowserContext,
+  type BrowserContextOptions,
+  chromium,
+  type Page,
+} from 'playwright-core'
 import { afterAll, onTestFinished, vi } from 'vitest'
 import { pathOf, whyMissing } from '../support/packages.ts'
 
@@ -78,9 +84,9 @@ export class Browser {
     this.context = context
   }
 
-  static async open(): Promise<Browser> {
+  static async open(options?: BrowserContextOptions): Promise<Browser> {
     shared ??= launchChromium()
-    const context = await (await shared).newContext()
+    const context = await (await shared).newContext(options)
     onTestFinished(() => context.close())
     return new Browser(context)
   }

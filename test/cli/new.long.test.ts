@@ -8,7 +8,7 @@ test('a new project in a fresh repository gets a copy of Skerry that npm need no
   await mkdir(`${dir}/.git`)
   expect(await run(['new', 'till', dir])).toMatchObject({ code: 0, stderr: '' })
   expect(await readFile(`${dir}/.gitignore`, 'utf8')).toBe(
-    'node_modules/\n/backups/\n/data/\n/dist/\n',
+    'node_modules/\n.env\n/backups/\n/build/\n/data/\n/dist/\n',
   )
   const copy = `${dir}/vendor/skerry`
   expect((await readdir(copy)).sort()).toEqual([

@@ -1,8 +1,7 @@
-import { execFile, spawn } from 'node:child_process'
+import { execFile, spawn, type SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
 import { expect, onTestFinished } from 'vitest'
@@ -22,23 +21,34 @@ export async function newProject(starter: string): Promise<string> {
   return dir
 }
 
-export async function start(cwd: string, ports: Record<string, string>) {
-  const child = spawn(process.execPath, ['--import', 'tsx', 'start.ts'], {
-    cwd,
-    // In a group of its own, so that the bundler's process dies with it.
+/** Runs a program until it is killed or the test ends. Resolves once its output matches `ready`. */
+export async function background([command, ...args]: string[], ready: RegExp, given: SpawnOptions) {
+  const child = spawn(command!, args, {
+    ...given,
+    // In a group of its own, so that the processes that it starts die with it.
     detached: true,
-    env: { ...process.env, ...ports },
-    stdio: ['ignore', 'pipe', 'inherit'],
+    env: { ...process.env, ...given.env },
+    stdio: ['ignore', 'pipe', 'pipe'],
   })
   const ended = once(child, 'exit')
-  const kill = async (): Promise<void> => {
-    if ((child.exitCode ?? child.signalCode) === null) process.kill(-child.pid!, 'SIGKILL')
+  const kill = async (signal = 'SIGKILL'): Promise<void> => {
+    if ((child.exitCode ?? child.signalCode) === null) process.kill(-child.pid!, signal)
     await ended
   }
-  onTestFinished(kill)
-  for await (const line of createInterface(child.stdout))
-    return { link: line.split(/ +/)[1]!, kill }
-  throw new Error('the nodes did not start')
+  onTestFinished(() => kill())
+  let output = ''
+  await new Promise<void>((resolve, reject) => {
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (part: Buffer) => ready.test((output += part.toString())) && resolve())
+    child.on('close', () => reject(new Error(`${args.join(' ')} did not start: ${output}`)))
+  })
+  return { kill, output: () => output }
+}
+
+export async function start(cwd: string, env: Record<string, string>) {
+  const [command, link] = [[process.execPath, '--import', 'tsx', 'start.ts'], /^\w+: +(http\S+)\s/m]
+  const running = await background(command, link, { cwd, env })
+  return { ...running, link: link.exec(running.output())![1]! }
 }
 
 export async function signIn(page: Page, name: string, password = passwordOf(name)): Promise<void> {

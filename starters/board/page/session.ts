@@ -2,9 +2,12 @@ import { ClientError, connect } from 'skerry/client'
 import type { SkerryProvider } from 'skerry/yjs'
 import type { Paths } from './tasks.ts'
 
+declare const APP_VERSION: string
+
 export const client = connect<Paths>(location.origin, {
   strict: true,
   offline: 'board',
+  appVersion: APP_VERSION,
   // The saved token lets the app start offline. The client renews it.
   token: () => localStorage.token ?? '',
   onToken: ({ token }) => (localStorage.token = token),

@@ -1,0 +1,44 @@
+// Who may do what, and what the node accepts. Anybody can sign up, so the node trusts no page.
+import type { Filters, WriteFilterContext } from 'skerry'
+import { MAX_NAME, MAX_TEXT, type Message } from './page/messages.ts'
+
+export const roles = {
+  user: [{ verbs: ['read', 'write'], paths: ['users/{sub}/read'] }],
+  // `{team}` is the id of a group, and `{sub}` that of the user.
+  member: [
+    { verbs: ['read'], paths: ['groups/{team}/**'] },
+    // A row-level permission: members write only messages that name them as the author.
+    { verbs: ['write'], paths: ['groups/{team}/messages/*'], where: { by: '{sub}' } },
+    { verbs: ['write'], paths: ['groups/{team}/names/{sub}', 'groups/{team}/typing/{sub}'] },
+  ],
+  owner: [{ verbs: ['write'], paths: ['groups/{team}/info'] }],
+}
+
+const text = (maxLength: number) => ({ type: 'string', minLength: 1, maxLength })
+
+function only(properties: object) {
+  const required = Object.keys(properties)
+  return { type: 'object', properties, required, additionalProperties: false }
+}
+
+let lastArrival = 0
+
+/** Numbers the messages as they reach the node. One that was typed offline hours ago is then still the newest. */
+function addArrival(_path: string, data: unknown, { before, recovery }: WriteFilterContext) {
+  const message = data as Message
+  if (before) return { ...message, arrived: (before.data as Message).arrived }
+  const next = Math.max(lastArrival + 1, Date.now())
+  // After a restore, a message that returns from a device keeps its place.
+  if (recovery && message.arrived > 0 && message.arrived < next) return message
+  return { ...message, arrived: (lastArrival = next) }
+}
+
+export const filters: Filters = {
+  'groups/*/messages/*': {
+    write: addArrival,
+    schema: only({ by: { type: 'string' }, text: text(MAX_TEXT), arrived: { type: 'integer' } }),
+  },
+  'groups/*/info': { schema: only({ name: text(MAX_NAME) }) },
+  'groups/*/names/*': { schema: only({ name: text(MAX_NAME) }) },
+  'users/*/read': { schema: { type: 'object', additionalProperties: { type: 'integer' } } },
+}

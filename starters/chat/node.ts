@@ -1,0 +1,72 @@
+// The node of the chat, with its accounts. `start.ts`, `production.ts` and `test.ts` each run one.
+import { organization } from 'better-auth/plugins/organization'
+import { createServer, type Server, type ServerOptions } from 'skerry'
+import { type AccountOptions, addAccounts } from 'skerry/better-auth'
+import { filters } from './access.ts'
+import { MAX_NAME } from './page/messages.ts'
+
+export type SendMail = (mail: { to: string; subject: string; text: string }) => Promise<unknown>
+
+export async function createChat(options: ServerOptions, accounts: AccountOptions, send: SendMail) {
+  const node = await createServer({
+    strict: true,
+    id: 'chat',
+    filters,
+    index: { 'groups/*/messages/*': ['arrived', 'by'] },
+    ...options,
+  })
+
+  const sendLink =
+    (subject: string) =>
+    async ({ user, url }: { user: { email: string }; url: string }) => {
+      const text = `${subject}:\n\n${url}\n\nIf you did not ask for this mail, ignore it.\n`
+      await send({ to: user.email, subject, text })
+    }
+
+  // Names are copied into entries, so that devices have them offline.
+  const saveName = async (path: string, name: string) =>
+    void (await node.state.set(path, { name: [...name.trim()].slice(0, MAX_NAME).join('') || '?' }))
+
+  await addAccounts(node, {
+    roles: ['user'],
+    teamRoles: { owner: ['owner', 'member'], admin: ['member'], member: ['member'] },
+    inviteLinks: true,
+    onDeleted: {
+      organization: (id, { deleteTree }) => deleteTree(`groups/${id}`),
+      async user(id, { deleteTree }) {
+        await deleteMessagesOf(node, id)
+        await deleteTree(`groups/*/names/${id}`)
+        await deleteTree(`users/${id}`)
+      },
+    },
+    emailAndPassword: { enabled: true, sendResetPassword: sendLink('Choose a new password') },
+    emailVerification: {
+      sendVerificationEmail: sendLink('Verify your address'),
+      autoSignInAfterVerification: true,
+    },
+    user: { deleteUser: { enabled: true } },
+    // A group is an organization of Better Auth.
+    plugins: [
+      organization({
+        organizationHooks: {
+          afterCreateOrganization: ({ organization: { id, name } }) =>
+            saveName(`groups/${id}/info`, name),
+          afterAddMember: ({ organization: { id }, user }) =>
+            saveName(`groups/${id}/names/${user.id}`, user.name),
+        },
+      }),
+    ],
+    // Answers don't wait for mails, or their delay would show who has an account.
+    advanced: { backgroundTasks: { handler: () => {} } },
+    ...accounts,
+  })
+  return node
+}
+
+async function deleteMessagesOf({ state }: Server, by: string): Promise<void> {
+  for (;;) {
+    const messages = await state.list('groups/*/messages/*', { where: { by }, limit: 1000 })
+    if (messages.length === 0) return
+    await state.batch(messages.map(({ path }) => ({ op: 'delete', path })))
+  }
+}

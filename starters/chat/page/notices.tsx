@@ -1,0 +1,80 @@
+import { useEffect, useState } from 'react'
+import type { RefusedWrite } from 'skerry/client'
+import { useSync } from 'skerry/react'
+import { forgetInvitation, useInvitation } from './links.ts'
+import type { Message } from './messages.ts'
+import { ask, auth, report, useSession } from './session.ts'
+
+/** Tells the user of invitations, updates, and messages that went wrong, which may be hours after they were written. */
+export function Notices() {
+  const { sync } = useSession().client
+  const { refused, overruled, setAside, storage = 'lasting' } = useSync({ sync })
+  const invitation = useInvitation()
+  const [hasUpdate, setHasUpdate] = useState(false)
+  useEffect(() => {
+    const updated = () => setHasUpdate(true)
+    addEventListener('skerry:update', updated)
+    return () => removeEventListener('skerry:update', updated)
+  }, [])
+  // A read mark that loses to one of another device is no news to the user.
+  useEffect(() => {
+    if (overruled.length > 0) sync.dismiss('users/*/read', 'overruled').catch(report)
+  }, [sync, overruled.length])
+  return (
+    <div className="notices">
+      {invitation && <Invitation code={invitation} />}
+      {refused
+        .filter(({ write }) => write.path.startsWith('groups/'))
+        .map((each) => (
+          <Refused key={each.write.path} {...each} />
+        ))}
+      {!!setAside && (
+        <p role="alert">
+          The server has lost recent messages. Stay signed in, so that they can be recovered from
+          this device.
+        </p>
+      )}
+      {storage !== 'lasting' && <p role="alert">This browser may delete unsent messages.</p>}
+      {hasUpdate && (
+        <p role="alert">
+          <span>A new version is ready.</span>
+          <button onClick={() => location.reload()}>Reload</button>
+        </p>
+      )}
+    </div>
+  )
+}
+
+/** A link joins only after a click, since the members then see the user's name and address. */
+function Invitation({ code }: { code: string }) {
+  async function join() {
+    const request = { method: 'POST', body: { code } }
+    const call = auth.$fetch<{ organizationId: string }>('/invite-link/accept', request)
+    location.hash = (await ask(call)).organizationId
+    forgetInvitation()
+  }
+  return (
+    <p role="alert">
+      <span>You are invited to a group. Its members will see your name and address.</span>
+      <button onClick={() => join().catch(report)}>Join</button>
+      <button onClick={forgetInvitation}>Decline</button>
+    </p>
+  )
+}
+
+/** The device has the only copy of a refused message, so the notice shows all its text. */
+function Refused({ write, error }: RefusedWrite) {
+  const { sync } = useSession().client
+  const { roles } = useSync({ sync })
+  const hasLeft = roles && !roles.includes(`member:${write.path.split('/')[1]}`)
+  return (
+    <p role="alert">
+      <span>
+        Not sent, since {hasLeft ? 'you are not in its group' : error.message}:{' '}
+        <q>{(write.data as Message).text}</q>
+      </span>
+      <button onClick={() => sync.retry(write.path).catch(report)}>Try again</button>
+      <button onClick={() => sync.dismiss(write.path, 'refused').catch(report)}>Discard</button>
+    </p>
+  )
+}

@@ -1,0 +1,180 @@
+import { readFileSync } from 'node:fs'
+import { beforeEach, expect, test } from 'vitest'
+import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { connected } from '../client/connected.ts'
+import { freePort } from '../support/free-port.ts'
+import { ChatUser, type Mailbox, PATIENCE } from './chat-user.ts'
+import { checkTypes, newProject, start } from './project.ts'
+
+shareChromium()
+
+beforeEach((context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+})
+
+const TIMEOUT = { timeout: 300_000 }
+const MESSAGES = '.message p'
+
+/** Starts a new chat, in which Ada has made a group, and Bob has signed up by her link and joined. */
+async function crew() {
+  const [dir, env] = [await newProject('chat'), { PORT: String(await freePort()) }]
+  let app = await start(dir, env)
+  const opened = new Set<string>()
+  const mailbox: Mailbox = async (address) => {
+    const next = () =>
+      Array.from(app.output().matchAll(/Mail to (\S+)\n.*\n\n(\S+)\n/g))
+        .filter(([, to, link]) => to === address && !opened.has(link!))
+        .at(-1)?.[2]
+    await expect.poll(next, PATIENCE).toBeDefined()
+    const link = next()!
+    opened.add(link)
+    return link
+  }
+  const ada = new ChatUser(await Browser.open(), 'Ada')
+  const bob = new ChatUser(await Browser.open(), 'Bob')
+  await ada.open(app.link)
+  await ada.signUp(mailbox)
+  const group = await ada.createGroup('Crew')
+  const invitation = await ada.inviteLink()
+  await bob.open(invitation)
+  await bob.signUp(mailbox)
+  await bob.press('Join')
+  await bob.texts('main h2').toEqual(['Crew'])
+  for (const { page } of [ada, bob]) await page.evaluate('navigator.serviceWorker.ready')
+  const token = readFileSync(`${dir}/data/operator.token`, 'utf8')
+  return {
+    ...{ dir, ada, bob, group, invitation, mailbox },
+    operator: connected(app.link, { token }),
+    stop: async () => {
+      expect(app.output()).not.toMatch(/Warning|WARN|ERROR/)
+      await app.kill()
+    },
+    restart: async () => void (app = await start(dir, env)),
+  }
+}
+
+test(
+  'in Chromium: two users sign up, chat through an outage, and delete their accounts',
+  TIMEOUT,
+  async () => {
+    const { dir, ada, bob, group, operator, stop, restart } = await crew()
+    await checkTypes(dir)
+    await bob.page.getByLabel('Message').fill('Hel')
+    await ada.shows('Bob is typing…')
+    await bob.say('Hello <b>Ada</b>')
+    await ada.texts('.typing').toEqual([])
+    await ada.texts('.message b').toEqual(['Bob'])
+    await ada.texts('mark').toEqual([])
+    await ada.shows(/^Online$/)
+
+    await stop()
+    await bob.shows(/^Offline$/)
+    for (const text of ['Typed first', 'Typed second']) await bob.write(text)
+    await bob.shows('Offline, 2 to send')
+    await bob.page.reload()
+    await bob.texts(MESSAGES).toEqual(['Hello <b>Ada</b>', 'Typed first', 'Typed second'])
+    await bob.texts('.unsent small').toEqual(['Waiting', 'Waiting'])
+    await bob.press('Members')
+    await bob.shows('The server is out of reach')
+    const bobsLink = bob.page.url()
+    await bob.page.close()
+
+    await restart()
+    await ada.page.reload()
+    await ada.say('Arrived first')
+    await ada.page.evaluate('location.hash = ""')
+    await bob.open(bobsLink)
+    await ada.texts('mark').toEqual(['2'])
+    await ada.openGroup('Crew')
+    const all = ['Hello <b>Ada</b>', 'Arrived first', 'Typed first', 'Typed second']
+    for (const user of [ada, bob]) await user.texts(MESSAGES).toEqual(all)
+    await ada.texts('mark').toEqual([])
+
+    await expect.poll(() => bob.stored(), PATIENCE).toContain('Arrived first')
+    await bob.deleteAccount()
+    expect(await bob.stored()).not.toContain('Arrived first')
+    await ada.texts(MESSAGES).toEqual(['Arrived first'])
+    await bob.signIn()
+    await bob.shows('Invalid email or password')
+
+    const left = async () => {
+      const globs = ['users/*/read', 'groups/*/*', `groups/${group}/*/*`]
+      return (await Promise.all(globs.map((glob) => operator.list(glob)))).flat().length
+    }
+    // Ada's read mark, name and message, and the name of the group.
+    await expect.poll(left, PATIENCE).toBe(4)
+    await ada.deleteAccount()
+    await expect.poll(left, PATIENCE).toBe(0)
+    expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
+  },
+)
+
+test(
+  'in Chromium, on a phone: a user scrolls back, leaves, is removed with an unsent message, and resets a password',
+  TIMEOUT,
+  async () => {
+    const { ada, bob, group, invitation, mailbox, operator } = await crew()
+    await bob.page.setViewportSize({ width: 360, height: 700 })
+    await bob.page.getByLabel('All groups').click()
+    const numbers = Array.from({ length: 450 }, (_, at) => String(at))
+    const path = `groups/${group}/messages/*`
+    await operator.batch(numbers.map((text) => ({ op: 'push', path, data: { by: 'cy', text } })))
+    await bob.texts('mark').toEqual(['99+'])
+    await bob.openGroup('Crew')
+    await bob.texts(MESSAGES).toEqual(numbers.slice(250))
+    for (const first of [50, 0]) {
+      await bob.page.locator('.note').first().scrollIntoViewIfNeeded()
+      await bob.texts(MESSAGES).toEqual(numbers.slice(first))
+    }
+    await bob.shows('This is the start of the group.')
+    await bob.say('w'.repeat(300))
+    await bob.texts(MESSAGES).toEqual([...numbers, 'w'.repeat(300)])
+    expect(await bob.page.evaluate('document.querySelector(".history").scrollWidth')).toBe(360)
+
+    await ada.press('Members')
+    await ada.press('Leave group')
+    await ada.shows('only owner')
+    await ada.press('Close')
+    await bob.press('Members')
+    await bob.press('Leave group')
+    await bob.shows('Start a group')
+    await bob.open(invitation)
+    await bob.press('Join')
+    await expect
+      .poll(() => bob.browser.failures.splice(0), PATIENCE)
+      .toEqual(['This link is no longer valid. Ask for a new one.'])
+    await bob.open(await ada.inviteLink())
+    await bob.press('Join')
+    await bob.shows('449')
+    await expect.poll(() => bob.stored(), PATIENCE).toContain('www')
+    await bob.shows(/^Online$/)
+
+    await bob.browser.context.setOffline(true)
+    await bob.page.reload()
+    await bob.write('My last words')
+    await bob.shows('Offline, 1 to send')
+    await ada.press('Members')
+    await ada.press('Remove')
+    await ada.texts('.members b').toEqual(['Ada'])
+    await bob.browser.context.setOffline(false)
+    await bob.shows('Not sent, since you are not in its group: My last words')
+    await bob.shows('Start a group')
+    await expect.poll(() => bob.stored(), PATIENCE).not.toContain('www')
+    await bob.press('Discard')
+    await bob.texts('.notices q').toEqual([])
+
+    await bob.press('Account')
+    await bob.press('Sign out')
+    await bob.press('Forgot password?')
+    await bob.page.getByLabel('E-mail').fill(bob.email)
+    await bob.press('Send a link')
+    await bob.open(await mailbox(bob.email))
+    await bob.page.getByLabel('Password').fill('another password')
+    await bob.press('Save')
+    await bob.signIn('another password')
+    await bob.shows(/^Online$/)
+    expect(bob.page.url()).not.toContain('token')
+    expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
+  },
+)
