@@ -36,6 +36,7 @@ export const RUN_ELSEWHERE = [
   ['docs/start.md', '--add-role', 'test/starters/board.long.test.ts'],
   ['docs/start.md', 'owner', 'test/starters/board.long.test.ts'],
   ['docs/operate/deploy.md', 'npm run release', '.ci/smoke'],
+  ['docs/operate/production.md', '', 'test/starters/production.ts'],
   ['docs/coming-from/alldata.md', 'AlldataServer', 'test/guides/coming-from.long.test.ts'],
   ['docs/coming-from/pantheon.md', 'createCluster', 'test/guides/coming-from.long.test.ts'],
   ['docs/coming-from/pivot.md', 'createServer', 'test/guides/coming-from.long.test.ts'],
@@ -63,6 +64,7 @@ export const NOT_RUN = [
   ['docs/performance.md', 'npm run bench', 'measures for minutes'],
   ['docs/start.md', 'npm init', 'installs packages; .ci/smoke takes the same steps'],
   ['docs/start.md', 'new board', 'installs packages; .ci/smoke takes the same steps'],
+  ['docs/guides/chat.md', 'new chat', 'installs packages; .ci/smoke takes the same steps'],
   [
     'docs/guides/till.md',
     'new till',
@@ -78,6 +80,7 @@ export const NOT_RUN = [
   ['docs/guides/expo.md', '', 'needs Expo and a phone; the same'],
   ['docs/operate/deploy.md', 'systemctl', 'needs root and systemd'],
   ['docs/operate/deploy.md', 'docker compose', 'needs a Docker engine'],
+  ['docs/operate/production.md', 'docker compose', 'needs a Docker engine'],
   ['docs/operate/deploy.md', 'kubectl', 'needs Kubernetes'],
 ] as const
 

@@ -1,0 +1,100 @@
+import { execFile, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
+import { generate } from 'selfsigned'
+import { SMTPServer } from 'smtp-server'
+import { expect, onTestFinished } from 'vitest'
+import { scratchDir } from '../cli/command.ts'
+import { read } from '../repo/sources.ts'
+import { freePort } from '../support/free-port.ts'
+import { type Mailbox, PATIENCE } from './chat-user.ts'
+import { background, newProject } from './project.ts'
+
+const BLOCKS = Array.from(
+  read('docs/operate/production.md').matchAll(/```bash\n(.*?)```/gs),
+  ([, code]) => code!,
+)
+
+const CLI = 'node_modules/.bin/skerry'
+const VENDORED_CLI = 'node vendor/skerry/dist/src/cli/main.js'
+
+export const hasCaddy = () => spawnSync('caddy', ['version']).status === 0
+
+/** The last shell block of "Go to production" that has this text. The way without Docker comes last. */
+export function step(text: string): string {
+  const block = BLOCKS.findLast((code) => code.includes(text))
+  if (block === undefined) throw new Error(`the manual has no block with ${text}`)
+  return block
+}
+
+async function mailServer() {
+  const mails: { to: string; link: string }[] = []
+  const server = new SMTPServer({
+    disabledCommands: ['AUTH', 'STARTTLS'],
+    disableReverseLookup: true,
+    onData: (stream, { envelope }, done) =>
+      void text(stream).then((mail) => {
+        const [link] = /https:\S+/.exec(mail.replaceAll('=\r\n', '').replaceAll('=3D', '='))!
+        mails.push({ to: envelope.rcptTo[0]!.address, link })
+        done()
+      }),
+  })
+  const port = await freePort()
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close())
+  const mailbox: Mailbox = async (address) => {
+    const next = () => mails.findIndex(({ to }) => to === address)
+    await expect.poll(next, PATIENCE).not.toBe(-1)
+    return mails.splice(next(), 1)[0]!.link
+  }
+  return { url: `smtp://127.0.0.1:${port}`, mailbox }
+}
+
+/** Takes a new project through the manual's steps up to HTTPS, with a real Caddy and a real mail server. */
+export async function deploy(starter: string) {
+  const [cwd, disks, smtp] = [await newProject(starter), scratchDir(), await mailServer()]
+  const [port, url] = [await freePort(), `https://localhost:${await freePort()}`]
+  const bash = (code: string) =>
+    promisify(execFile)('bash', ['-ec', `sudo() { "$@"; }\n${code}`], { cwd })
+  // The project has the packages of this repository, which `npm ci` would replace.
+  const shell = (code: string) =>
+    bash(`${step('owner=')}\n${code}`.replace('npm ci && ', '').replace(CLI, VENDORED_CLI))
+
+  await bash(
+    step('cat > .env')
+      .replace('https://app.example.com', url)
+      .replace('/srv/app', `${disks}/data`)
+      .replace('/mnt/backup/app', `${disks}/backups`)
+      .replace(/smtps:.*/, `${smtp.url}\nPORT=${port}\nSKERRY_URL=http://127.0.0.1:${port}`),
+  )
+  await shell(step('npm run build'))
+
+  // Caddy stays on loopback, and asks nobody for a certificate.
+  const { cert, private: key } = await generate([{ name: 'commonName', value: 'localhost' }], {
+    keyType: 'ec',
+    extensions: [{ name: 'subjectAltName', altNames: [{ type: 2, value: 'localhost' }] }],
+  })
+  writeFileSync(`${disks}/tls.pem`, cert + '\n' + key)
+  const site = read('starters/shared/Caddyfile').replace(
+    '{$PUBLIC_URL} {',
+    () => `{$PUBLIC_URL} {\nbind 127.0.0.1\ntls ${disks}/tls.pem ${disks}/tls.pem`,
+  )
+  writeFileSync(`${cwd}/Caddyfile`, `{\nadmin off\nauto_https off\n}\n${site}`)
+  const env = { HOME: disks, XDG_CONFIG_HOME: disks, XDG_DATA_HOME: disks }
+  await background(step('caddy run').trim().split(' '), /serving initial/, { cwd, env })
+
+  const logs: (() => string)[] = []
+  let app: Awaited<ReturnType<typeof background>>
+  async function start(): Promise<void> {
+    app = await background(step('--env-file').trim().split(' '), /listening/, { cwd })
+    logs.push(app.output)
+  }
+  await start()
+  return {
+    ...{ cwd, url, shell, start, mailbox: smtp.mailbox, cert },
+    stop: () => app.kill('SIGTERM'),
+    log: () => logs.map((output) => output()).join(''),
+  }
+}
