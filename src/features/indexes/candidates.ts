@@ -3,7 +3,7 @@ import { allHold, type Position, type Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import { walkByTerms } from './compound-order.ts'
 import type { Index } from './index.ts'
-import type { Row, Rows } from './rows.ts'
+import type { Candidates, Row, Rows } from './rows.ts'
 
 /** The number of index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
 const SPARE_PLACES = 64
@@ -11,27 +11,60 @@ const SPARE_PLACES = 64
 /** The most rows of a condition that are listed, without a pause, to narrow a search before entries are read. */
 const MAX_INTERSECTED = 8192
 
+/** Looks rows up by the query's conditions or order, unless the glob has fewer rows than that would read. */
+export function candidatesOf(
+  glob: string,
+  query: Query,
+  rows: Rows,
+  wanted: readonly string[],
+): Candidates {
+  const candidates = rows.candidates(query, wanted)
+  const folder = rows.folderOf(glob)
+  if (folder === undefined) return candidates
+  // If the glob's rows are spread evenly, a walk in order finds one in each `rows.size / folder.size`.
+  const cost = Math.min(
+    rows.estimate(query),
+    candidates.isOrdered ? (query.limit * rows.size) / folder.size : Infinity,
+  )
+  return folder.size < cost ? folder : candidates
+}
+
 /** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const sortFields = query.limit === Infinity ? [] : query.terms.map(({ field }) => field)
-  const candidates = rows.candidates(query, sortFields.slice(1))
+  const candidates = candidatesOf(glob, query, rows, sortFields.slice(1))
   if (candidates.isOrdered && sortFields.length > 1) {
     const walked = walkByTerms(rows.snapshot(), query)
     return { places: matchingRows(glob, query, rows, walked), isOrdered: true }
   }
-  const found = () => matchingRows(glob, query, rows, candidates.rows)
+  const found = (among: Candidates) => matchingRows(glob, query, rows, among.rows)
   if (query.limit === Infinity || query.isRanked || !sortFields.every((field) => rows.has(field))) {
-    return { places: found(), isOrdered: false }
+    return { places: found(candidates), isOrdered: false }
   }
-  function* places() {
-    for (const row of found()) yield row && query.placeOf(row, rows.fieldsOf(row))
+  function* places(among = candidates) {
+    for (const row of found(among)) yield row && query.placeOf(row, rows.fieldsOf(row))
   }
-  return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
+  if (!candidates.isOrdered) return { places: sorted(query, places), isOrdered: true }
+  const folder = rows.folderOf(glob)
+  // The glob's rows may all lie far along the order, as do the messages of a quiet group.
+  function* walkOrSort() {
+    let [skipped, last] = [0, query.options.after]
+    for (const place of places()) {
+      if (place) last = place
+      else if (folder && ++skipped > folder.size)
+        return yield* sorted(query, () => places(folder), last)
+      yield place
+    }
+  }
+  return { places: walkOrSort(), isOrdered: true }
 }
 
 /** Yields an index's matches in the query's order, sorting ever larger batches. Yields undefined to allow a pause. */
-function* sorted({ compare, limit, options }: Query, places: () => Iterable<Position | undefined>) {
-  let { after } = options
+function* sorted(
+  { compare, limit, options }: Query,
+  places: () => Iterable<Position | undefined>,
+  after = options.after,
+) {
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
     const first = new Selection(compare, size)
     for (const place of places()) {

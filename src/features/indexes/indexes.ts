@@ -9,7 +9,7 @@ import type { Position, Query } from '../../core/query/query.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { SecondaryIndexes } from '../../state/indexes.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import { matchingRows, placesByText, placesOf } from './candidates.ts'
+import { candidatesOf, matchingRows, placesByText, placesOf } from './candidates.ts'
 import { Index, type IndexContext, type IndexStatus } from './index.ts'
 import { fitInto } from './memory.ts'
 import { Moment } from './moment.ts'
@@ -139,7 +139,7 @@ export class Indexes implements SecondaryIndexes {
     const { rows } = index
     // The index may have dropped fields during the wait.
     if (isCovered && !needed.every((field) => rows.has(field))) return false
-    const found = matchingRows(glob, query, rows, rows.candidates(query, fieldNames).rows)
+    const found = matchingRows(glob, query, rows, candidatesOf(glob, query, rows, fieldNames).rows)
     if (!isCovered) return this.#read(glob, found, (entry) => visitor(entry, fieldsOf(entry)))
     // A row lacks the values inside arrays, and can't tell if a missing field is retired. Such an entry is read.
     const ofPermissions = query.options.anyOf?.flatMap((scope) => scope.members) ?? []

@@ -1,4 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
+import { literalPrefix } from '../../core/path.ts'
 import { fieldJson } from '../../core/query/fields.ts'
 import {
   COMPOSITE,
@@ -194,6 +195,24 @@ export class Rows {
       return this.#candidates(query.clauses, needed, query)
     const lookups = best.plan.map((clauses) => this.#candidates(clauses, needed).rows)
     return { rows: { [Symbol.iterator]: () => distinct(lookups) }, isOrdered: false }
+  }
+
+  /** Finds the rows of a glob's folder, such as one team's; undefined if that has half of all rows or more. */
+  folderOf(glob: string): (Candidates & { readonly size: number }) | undefined {
+    const prefix = literalPrefix(glob)
+    if (!prefix.endsWith('/')) return undefined
+    // In the order of characters, 0 follows the slash.
+    const spans: Span[] = [[prefix, `${prefix.slice(0, -1)}0`]]
+    const size = countIn(this.trees[0]!, spans)
+    if (2 * size >= this.size) return undefined
+    const snapshot = this.snapshot()
+    const rows = { [Symbol.iterator]: () => snapshot.walk({ field: PATH, spans }) }
+    return { rows, isOrdered: false, size }
+  }
+
+  /** Estimates the number of rows that meet a query's most selective condition. */
+  estimate(query: Query): number {
+    return this.#smallestPlan(query)?.size ?? this.size
   }
 
   /** Lists the paths that may meet a query's conditions; undefined if there are more than `most`. */

@@ -3,6 +3,7 @@ import { Watcher } from '../../../src/sim/watcher.ts'
 import type { Where } from '../../../src/core/query/options.ts'
 import { Query } from '../../../src/core/query/query.ts'
 import { Indexes, type IndexOptions } from '../../../src/features/indexes/indexes.ts'
+import { Rows } from '../../../src/features/indexes/rows.ts'
 import { RecordTree } from '../../../src/features/indexes/tree.ts'
 import type { StateOptions } from '../../../src/state/options.ts'
 import type { Range } from '../../../src/state/reads/range.ts'
@@ -48,6 +49,46 @@ test('an index is built in the background, and then only the entries of an answe
   }
   expect(visit).not.toHaveBeenCalled()
 })
+
+test.each([2000, 8000])(
+  "a query in one folder reads about that folder's rows, beside %i of others",
+  async (others) => {
+    const { store, state } = await filled(0, { index: { 'x/*/*': ['open', 'n'] } })
+    const fill = (folder: string, from: number, length: number) =>
+      store.write(
+        Array.from({ length }, (_, at) => ({
+          path: `x/${folder}/${from + at}`,
+          decide: () => `{"n":${from + at},"open":true}`,
+        })),
+      )
+    await fill('small', 0, 20)
+    // All but the newest two of this folder lie behind the rows of the others.
+    await fill('large', 100, 400)
+    await fill('large0', 1000, others)
+    await fill('large', 100_000, 2)
+    await state.count('x/*/*')
+    const looks = vi.spyOn(Rows.prototype, 'fieldsOf')
+    const numbers = async (folder: string, range: Range, most: number) => {
+      looks.mockClear()
+      const found = await state.list(`x/${folder}/*`, range)
+      expect([found.source, looks.mock.calls.length < most]).toEqual(['index', true])
+      return found.map(({ path }) => Number(path.split('/')[2]))
+    }
+    const newest = { orderBy: 'n', order: 'desc', limit: 4 } as const
+    expect(await numbers('small', newest, 100)).toEqual([19, 18, 17, 16])
+    expect(await numbers('large', newest, 1500)).toEqual([100_001, 100_000, 499, 498])
+    expect(await numbers('large', { ...newest, limit: 2 }, 1500)).toEqual([100_001, 100_000])
+    expect(await numbers('small', { orderBy: 'open:asc,n:desc', limit: 2 }, 100)).toEqual([19, 18])
+    expect(await numbers('small', { where: { open: true } }, 100)).toHaveLength(20)
+    expect(await numbers('large', { where: { n: 100 } }, 5)).toEqual([100])
+    const [, , after] = await state.list('x/large/*', newest)
+    const next = await state.page('x/large/*', { ...newest, limit: 2, after })
+    expect(next.entries.map(({ path }) => path)).toEqual(['x/large/498', 'x/large/497'])
+    looks.mockClear()
+    expect(await state.count('x/small/*', { where: { open: true } })).toMatchObject({ count: 20 })
+    expect(looks.mock.calls.length).toBeLessThan(100)
+  },
+)
 
 test('has and contains read only their matches, also after changes', async () => {
   const { store, state } = await filled(1)

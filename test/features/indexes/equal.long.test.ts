@@ -44,7 +44,7 @@ const anyWrites = (minLength: number) =>
       minLength,
       maxLength: 2 * minLength,
     })
-    .map((all) => all.map(([n, data]) => ({ path: `x/${n % 2}/${n}`, decide: () => data })))
+    .map((all) => all.map(([n, data]) => ({ path: `x/${(n % 3) % 2}/${n}`, decide: () => data })))
 
 const anyScene = fc.noBias(
   fc.record({
