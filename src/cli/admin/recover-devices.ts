@@ -116,7 +116,7 @@ function textOf(
         : 'The devices keep the copies in conflict. See which of them --overwrite --dry-run would take, or discard them with --dismiss.'),
     !dismiss &&
       counts.skipped > 0 &&
-      'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them. --dismiss discards them.',
+      'The devices keep the skipped copies. Remove the cause and try again. A copy that its user may only read returns from the device of its author; if that is lost, --trust USER takes it. --dismiss discards them.',
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&
