@@ -1,14 +1,26 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { FeatureNode, NodeContext, Plugin } from '../../server/feature.ts'
 
+export interface AccountsContext extends NodeContext {
+  /** Ends all that the node would await from the devices of a deleted user. */
+  forgetDevicesOf(user: string): Promise<void>
+}
+
 /** The internals of each node that has no accounts yet. */
-export const contexts = new WeakMap<FeatureNode, NodeContext>()
+export const contexts = new WeakMap<FeatureNode, AccountsContext>()
 
 /** Lets `addAccounts` reach a node's internals. Nothing else of the feature is loaded before that call. */
 export const accounts: Plugin = {
   open: (context) => ({
     name: 'sign-up',
     diagnose: nothingToReport,
-    attach: ({ node }) => void contexts.set(node, context),
+    attach({ node, devices, deviceRecovery, refusedWrites }) {
+      async function forgetDevicesOf(user: string): Promise<void> {
+        await devices.forget(user)
+        await deviceRecovery.forget(user)
+        await refusedWrites.dismiss(({ client }) => client === user)
+      }
+      contexts.set(node, { ...context, forgetDevicesOf })
+    },
   }),
 }

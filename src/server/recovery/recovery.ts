@@ -134,6 +134,14 @@ export class DeviceRecovery {
     return this.#parts.reports.diagnose(this.#isAlone)
   }
 
+  /** Counts the copies of a user who can never connect again as erased, so that no recovery waits for them. */
+  async forget(user: string): Promise<void> {
+    const { reports } = this.#parts
+    await reports.load()
+    for (const report of [...reports.byDevice.values()])
+      if (report.user === user) await reports.note({ ...report, erased: true })
+  }
+
   /** @throws SKERRY_RECOVERY_UNAVAILABLE if the node has peers, unless the copies are dropped */
   recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
     return this.#inOrder(() => this.#recover(request))

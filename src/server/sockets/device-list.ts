@@ -73,6 +73,13 @@ export class DeviceList {
     this.#schedule()
   }
 
+  /** Removes the devices of a user who can never connect again. */
+  async forget(user: string): Promise<void> {
+    for (const [device, { owner }] of await this.#records.read())
+      if (owner.user === user) this.#records.remove(device)
+    await this.#records.save()
+  }
+
   /** Returns all devices, and the versions of the connections that no row accounts for. */
   async read() {
     this.#touchConnected()

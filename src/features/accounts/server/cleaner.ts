@@ -1,7 +1,8 @@
 import type { DBAdapter } from 'better-auth'
 import { messageOf } from '../../../core/errors.ts'
-import type { FeatureNode, NodeContext } from '../../../server/feature.ts'
+import type { FeatureNode } from '../../../server/feature.ts'
 import { warnOperator } from '../../../server/log.ts'
+import type { AccountsContext } from '../plugin.ts'
 import type { Database } from './database/database.ts'
 import { type Row, TRANSIENT } from './database/tables.ts'
 import { deleteTree } from './delete-tree.ts'
@@ -17,7 +18,7 @@ const ROWS_PER_COMMIT = 200
 
 interface Parts {
   readonly node: FeatureNode
-  readonly context: NodeContext
+  readonly context: AccountsContext
   readonly database: Database
   readonly adapter: DBAdapter
   readonly onDeleted: AccountOptions['onDeleted']
@@ -92,6 +93,7 @@ export class Cleaner {
     if (nowMs - (this.#failedMs.get(marker) ?? -Infinity) < RETRY_MS) return
     try {
       await onDeleted?.[model]?.(id, { deleteTree: (path) => deleteTree(node, path) })
+      if (model === 'user') await context.forgetDevicesOf(id)
       await database.transact((draft) => draft.put('deleted', id, { id, model }))
     } catch (error) {
       this.#failedMs.set(marker, nowMs)

@@ -1,10 +1,10 @@
 import type { Auth } from 'better-auth'
 import type { Finding } from '../../../core/fleet/findings.ts'
-import type { NodeContext } from '../../../server/feature.ts'
 import { namedPlugin } from '../../../server/http/plugin.ts'
 import { retryAfterDamage, untilSalvaged } from '../../../server/salvage.ts'
 import type { Server } from '../../../server/server.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
+import type { AccountsContext } from '../plugin.ts'
 import { createAuth } from './auth.ts'
 import { Cleaner } from './cleaner.ts'
 import { Database } from './database/database.ts'
@@ -25,7 +25,7 @@ const MAX_FAILED_MAILS = 3
 /** Puts the parts of the accounts together, and adds them to the node. */
 export async function openAccounts(
   node: Server,
-  context: NodeContext,
+  context: AccountsContext,
   given: AccountOptions,
 ): Promise<Auth> {
   const options = { ...given, baseURL: given.baseURL.replace(/\/+$/, '') }
