@@ -81,9 +81,10 @@ export async function deploy(starter: string) {
     '{$PUBLIC_URL} {',
     () => `{$PUBLIC_URL} {\nbind 127.0.0.1\ntls ${disks}/tls.pem ${disks}/tls.pem`,
   )
-  writeFileSync(`${cwd}/Caddyfile`, `{\nadmin off\nauto_https off\n}\n${site}`)
+  writeFileSync(`${cwd}/Caddyfile`, site.replace(/^\{$/m, '{\nadmin off\nauto_https off'))
   const env = { HOME: disks, XDG_CONFIG_HOME: disks, XDG_DATA_HOME: disks }
-  await background(step('caddy run').trim().split(' '), /serving initial/, { cwd, env })
+  const command = step('caddy run').trim().split(' ')
+  const caddy = await background(command, /serving initial/, { cwd, env })
 
   const logs: (() => string)[] = []
   let app: Awaited<ReturnType<typeof background>>
@@ -95,6 +96,7 @@ export async function deploy(starter: string) {
   return {
     ...{ cwd, url, shell, start, mailbox: smtp.mailbox, cert },
     stop: () => app.kill('SIGTERM'),
+    proxyLog: caddy.output,
     log: () => logs.map((output) => output()).join(''),
   }
 }
