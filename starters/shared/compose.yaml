@@ -9,6 +9,8 @@ services:
     volumes:
       - ${DATA_DIR:?}:${DATA_DIR:?}
       - ${BACKUP_DIR:?}:${BACKUP_DIR:?}
+    # As the first process of a container, a command of skerry would ignore Ctrl+C.
+    init: true
     restart: unless-stopped
     stop_grace_period: 15s
     read_only: true
