@@ -33,6 +33,17 @@ function addArrival(_path: string, data: unknown, { before, recovery }: WriteFil
   return { ...message, arrived: (lastArrival = next) }
 }
 
+type Marks = Record<string, number>
+
+/** Keeps a device that was offline, and so has read less than the user's others, from moving a read mark back. */
+function keepHighest(_path: string, data: unknown, { before, recovery }: WriteFilterContext) {
+  if (!before || recovery) return data
+  const marks = { ...(data as Marks) }
+  for (const [group, mark] of Object.entries(before.data as Marks))
+    marks[group] = Math.max(mark, marks[group] ?? 0)
+  return marks
+}
+
 export const filters: Filters = {
   'groups/*/messages/*': {
     write: addArrival,
@@ -40,5 +51,8 @@ export const filters: Filters = {
   },
   'groups/*/info': { schema: only({ name: text(MAX_NAME) }) },
   'groups/*/names/*': { schema: only({ name: text(MAX_NAME) }) },
-  'users/*/read': { schema: { type: 'object', additionalProperties: { type: 'integer' } } },
+  'users/*/read': {
+    write: keepHighest,
+    schema: { type: 'object', additionalProperties: { type: 'integer' } },
+  },
 }

@@ -72,8 +72,10 @@ test(
     await bob.shows(/^Offline$/)
     for (const text of ['Typed first', 'Typed second']) await bob.write(text)
     await bob.shows('Offline, 2 to send')
+    await bob.page.getByLabel('Message').fill('Half a thought')
     await bob.page.reload()
     await bob.texts(MESSAGES).toEqual(['Hello <b>Ada</b>', 'Typed first', 'Typed second'])
+    expect(await bob.page.getByLabel('Message').inputValue()).toBe('Half a thought')
     await bob.texts('.unsent small').toEqual(['Waiting', 'Waiting'])
     await bob.press('Members')
     await bob.shows('The server is out of reach')
@@ -94,6 +96,7 @@ test(
     await expect.poll(() => bob.stored(), PATIENCE).toContain('Arrived first')
     await bob.deleteAccount()
     expect(await bob.stored()).not.toContain('Arrived first')
+    expect(await bob.page.evaluate('JSON.stringify(localStorage)')).not.toContain('Half a thought')
     await ada.texts(MESSAGES).toEqual(['Arrived first'])
     await bob.signIn()
     await bob.shows('Invalid email or password')
@@ -176,5 +179,42 @@ test(
     await bob.shows(/^Online$/)
     expect(bob.page.url()).not.toContain('token')
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
+  },
+)
+
+test(
+  'in Chromium: reading offline does not make unread what the user has read on another device',
+  TIMEOUT,
+  async () => {
+    const { ada, bob } = await crew()
+    const laptop = new ChatUser(await Browser.open(), 'Bob')
+    await bob.page.evaluate('location.hash = ""')
+    await ada.say('First')
+    await bob.texts('mark').toEqual(['1'])
+    await expect.poll(() => bob.stored(), PATIENCE).toContain('First')
+    const link = bob.page.url()
+    await bob.page.close()
+
+    await ada.say('Second')
+    await laptop.open(link)
+    await laptop.signIn()
+    await laptop.texts('mark').toEqual(['2'])
+    await laptop.openGroup('Crew')
+    await laptop.texts('mark').toEqual([])
+    await laptop.shows(/^Online$/)
+    await laptop.page.evaluate('location.hash = ""')
+
+    await bob.browser.context.setOffline(true)
+    await bob.open(link)
+    await bob.openGroup('Crew')
+    await bob.shows('Offline, 1 to send')
+    await bob.page.evaluate('location.hash = ""')
+    await bob.browser.context.setOffline(false)
+    await bob.shows(/^Online$/)
+    await ada.say('Third')
+    for (const device of [bob, laptop]) {
+      await device.shows('Ada: Third')
+      await device.texts('mark').toEqual(['1'])
+    }
   },
 )

@@ -25,12 +25,15 @@ type App = Awaited<ReturnType<typeof deploy>>
 const openBrowser = () => Browser.open({ ignoreHTTPSErrors: true })
 
 /** Takes the manual's backup. The result stops the app, restores that backup, and starts it again. */
-async function backUp({ shell, start, stop }: App) {
+async function backUp({ shell, start, stop, proxyLog }: App) {
   const { stdout } = await shell(`${step('backup --now')}echo "$backup"`)
   expect(stdout).toContain('All is well')
   const folder = stdout.trim().split('\n').at(-1)!
   return async () => {
     await stop()
+    // The open pages try to reconnect, each with its token.
+    await expect.poll(proxyLog, PATIENCE).toContain('"status":502')
+    expect(proxyLog()).not.toContain('bearer')
     await shell(`backup=${folder}\n${step('skerry restore')}`)
     await start()
   }
@@ -86,6 +89,7 @@ test(
     const ledger = [await stored(crew), await stored(newer)]
     expect(ledger.map(({ length }) => length)).toEqual([6, 2])
 
+    await ada.page.getByLabel('Message').fill('A draft')
     await restore()
     for (const user of [ada, bob]) {
       await user.page.reload()
@@ -102,6 +106,7 @@ test(
     await bob.openGroup('Group')
     await invite(bob, ada, 'Group')
     for (const user of [ada, bob]) await user.shows(/^Online$/)
+    expect(await ada.page.getByLabel('Message').inputValue()).toBe('A draft')
 
     const { stdout } = await shell(step('skerry recover'))
     expect(stdout).toContain('All is well')

@@ -5,20 +5,16 @@ import { History } from './history.tsx'
 import { Members } from './members.tsx'
 import { MAX_TEXT, send } from './messages.ts'
 import { isKept, report, useSession } from './session.ts'
+import { useDraft } from './use-draft.ts'
 import { useGroup } from './use-group.ts'
 
 const TYPING_MS = 5000
 
-interface Props {
-  group: string
-  draft: string
-  setDraft(text: string): void
-}
-
-export function Conversation({ group, draft, setDraft }: Props) {
+export function Conversation({ group }: { group: string }) {
   const { user, client } = useSession()
   const { online } = useSync(client)
   const { name, nameOf, latest, unread, markRead } = useGroup(group)
+  const [draft, setDraft] = useDraft(group)
   const [showsMembers, setShowsMembers] = useState(false)
 
   // Messages count as read only while the tab is visible.

@@ -26,19 +26,13 @@ function Chat() {
   const groups = roles?.flatMap((role) => /^member:(.+)/.exec(role)?.[1] ?? [])
   const chosen = useOpenGroup()
   const open = groups?.find((group) => group === chosen)
-  const [drafts, setDrafts] = useState<Record<string, string>>({})
   return (
     <>
       <Notices />
       <div className={open ? 'chat open' : 'chat'}>
         <Groups groups={groups} open={open} />
         {open ? (
-          <Conversation
-            key={open}
-            group={open}
-            draft={drafts[open] ?? ''}
-            setDraft={(text) => setDrafts((others) => ({ ...others, [open]: text }))}
-          />
+          <Conversation key={open} group={open} />
         ) : (
           <main className="empty">Choose a group, or start a new one.</main>
         )}
