@@ -140,6 +140,21 @@ test.each(['get', 'where'])(
   },
 )
 
+test('a window that reaches back only to an own write leaves a gap', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  let client = await device.visit(node)
+  await node.state.set('chat/0', 0)
+  await client.list(GLOB)
+  await node.state.set('chat/1', 1)
+  await client.set('chat/2', 2)
+  await client.sync.caughtUp()
+  await node.state.set('chat/3', 3)
+  await client.list(GLOB, { limit: 2 })
+  client = await device.start()
+  const found = await client.list(GLOB)
+  expect([found.map(({ data }) => data), found.complete]).toEqual([[3, 2, 0], false])
+})
+
 test('another tab learns of the gap with the new entries', async () => {
   const [node, engines] = [await runningNode(), new Map<string, MemoryEngine>()]
   const storage = async (name: string) =>

@@ -419,9 +419,9 @@ export class Replica {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const [stored, node] = [table.get(path), this.#intake?.hello.node ?? '']
         const version = written(stored, { ...write, path }, node, table.nowMs())
-        if (version && isOfLoneNode)
-          version.mark =
-            write.kind === 'delete' ? 'deleted' : write.kind === 'set' ? 'raw' : 'computed'
+        if (version && write.kind !== 'delete')
+          version.mark = write.kind === 'set' ? 'raw' : 'computed'
+        else if (version && isOfLoneNode) version.mark = 'deleted'
         const own = this.#host.roams ? ownAfter(stored, write, node) : undefined
         if (version === undefined && own === stored?.own) continue
         // Keep the object if the node's version has come first, so that no watch is called again.
