@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import type { ConsumedEvent, ConsumeOptions } from '../../src/events.ts'
+import { group } from './group.ts'
 import { Site } from './site.ts'
 
 test('a failed batch is halved down to its poison event, which waits while `deadLetter` throws', async () => {
@@ -40,6 +41,26 @@ test('neither a stop nor a failed save makes a dead letter', async () => {
   await site.env.pass(consumer.ended)
   expect(new Set(handler.mock.calls.map(([{ key }]) => key)).size).toBe(2)
   expect(deadLetter).not.toHaveBeenCalled()
+})
+
+test('an event that fails after its member has lost it goes to the next owner, and is no dead letter', async () => {
+  const { site, env, cluster, work, consume, handled } = await group()
+  await work('a1')
+  const keys = await site.put('a1', 1)
+  const [worker, deadLetter] = [cluster.worker('a1'), vi.fn()]
+  const handler = vi.fn(async () => {
+    await new Promise((resolve) => worker.once('revoked', resolve))
+    throw new Error('the epoch is outdated')
+  })
+  site.at('a1').consume('totals', handler, { worker, by: 'key', deadLetter, maxAttempts: 1 })
+  await env.advance(1000)
+  await env.pass(worker.stop())
+  await env.pass(cluster.leave('a1'))
+  await work('a2')
+  consume('a2')
+  await env.advance(2000)
+  expect(handler).toHaveBeenCalledOnce()
+  expect([deadLetter.mock.calls, handled]).toEqual([[], keys])
 })
 
 test.each([

@@ -57,6 +57,22 @@ test('a removal or a sign-out closes the sockets of that user before the next ch
   expect(adas.received()).not.toContain('without Ada')
 })
 
+test('a change of role closes the sockets of that member before the next change', async () => {
+  const app = await startApp()
+  const { ada, bob, organizationId, plan } = await tripAt(app)
+  const { id: memberId } = await app.auth.api.addMember({
+    body: { organizationId, userId: bob.id, role: 'member' },
+  })
+  const [bobs, adas] = [await bob.watch(plan), await ada.watch(plan)]
+  // This role is not among the app's `teamRoles`, so it has no permissions.
+  await ada.must('organization/update-member-role', { organizationId, memberId, role: 'admin' })
+  await app.node.state.set(plan, 'without Bob')
+  await expect.poll(adas.received).toContain('without Bob')
+  expect(await bob.write(plan)).toBe(403)
+  expect(bobs.received()).not.toContain('without Bob')
+  await bobs.closed
+})
+
 test('a change of the token file applies to open sockets, but makes no user an administrator', async () => {
   const tokenFile = tokenFileWith()
   const app = await startApp({}, { tokenFile })

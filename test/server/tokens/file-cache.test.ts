@@ -67,7 +67,8 @@ test.each([
   { people: [{ ...ada, unlocks: 1, id: 'other' }] },
   { people: [{ ...ada, password: (await account('bob')).password }] },
   { people: [{ ...ada, at: ['north'] }, bob] },
-])('a reload with change %# gives the users of a fresh start', (change) => {
+])('a reload with change %#, or with its reversal, gives the users of a fresh start', (change) => {
   const [before, after] = reloaded(change)
   expect(new Tokens(after, new Tokens(before)).people).toEqual(new Tokens(after).people)
+  expect(new Tokens(before, new Tokens(after)).people).toEqual(new Tokens(before).people)
 })
