@@ -53,11 +53,11 @@ export const GUARDS = {
   },
   authentication: {
     files: [
-      'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache}.ts',
+      'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache,token-file}.ts',
       'src/server/access/{host,origin}.ts',
     ],
     tests: [
-      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn,file-cache}.test.ts',
+      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn,file,file-cache}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/features/users/revocation.test.ts',
