@@ -9,9 +9,9 @@ const FEED_GUIDE = 'docs/guides/feed.md'
 const WITH_TOOLS = ['docs/guides/express.md', 'docs/guides/python.md']
 /** No test follows these, since they install a framework from the registry, which tests may not call. */
 const WITH_FRAMEWORKS = ['docs/guides/vite.md', 'docs/guides/nextjs.md', 'docs/guides/expo.md']
-/** `test/starters` runs its project. */
-const TILL_GUIDE = 'docs/guides/till.md'
-const OTHERS = [...FLEET_GUIDES, ...WITH_TOOLS, ...WITH_FRAMEWORKS, FEED_GUIDE, TILL_GUIDE]
+/** `test/starters` runs their projects. */
+const STARTERS = ['docs/guides/chat.md', 'docs/guides/till.md']
+const OTHERS = [...FLEET_GUIDES, ...WITH_TOOLS, ...WITH_FRAMEWORKS, FEED_GUIDE, ...STARTERS]
 const guides = GUIDES.filter((path) => !OTHERS.includes(path))
 const whyNoPython = whyMissing('python3')
 
