@@ -190,10 +190,10 @@ test('behind Caddy as documented: TLS, a path prefix, WebSockets, conditions, li
   if (spawnSync('caddy', ['version']).status !== 0) return context.skip('Caddy is not installed')
   const front = await behind('text', async (configuration, { path, port, certificate, key }) => {
     // With a certificate of its own it asks nobody for one.
-    const own = `{\n admin off\n auto_https off\n storage file_system ${path}\n}\n`
+    const own = `{\n admin off\n auto_https off\n storage file_system ${path}\n`
     const site = `https://${NAME}:${port} {\n bind 127.0.0.1\n tls ${certificate} ${key}`
     const file = join(path, 'Caddyfile')
-    await writeFile(file, own + configuration.replace(`${NAME} {`, site))
+    await writeFile(file, configuration.replace('{\n', own).replace(`${NAME} {`, site))
     const homes = { HOME: path, XDG_CONFIG_HOME: path, XDG_DATA_HOME: path }
     return spawn('caddy', ['run', '--adapter', 'caddyfile', '--config', file], {
       ...{ stdio: 'ignore', env: { ...process.env, ...homes } },
