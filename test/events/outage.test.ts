@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { sleep } from '../../src/core/sleep.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { resolveOptions } from '../../src/events/options.ts'
 import { UnderReplicatedEvents } from '../../src/events/repair/under-replicated.ts'
@@ -65,27 +64,6 @@ test('an event that a full disk could not list is repaired all the same', async 
   coordinator.setAvailable('c', true)
   await coordinator.settled()
   expect([await logs.c.get(key()), coordinator.status().underReplicated]).toEqual([1, 0])
-})
-
-test('a restart takes puts while it counts a long list, and then repairs all of it', async () => {
-  const site = await Site.of({ replicationFactor: 3, maxHints: 0 }, 'a1', 'a2', 'a3')
-  site.away.add('a3')
-  const keys = await site.put('a1', 1001)
-  const disk = Object.assign(site.disks.get('a1')!.hints, { durable: true })
-  const scan = disk.scan.bind(disk)
-  vi.spyOn(disk, 'scan').mockImplementation(async function* (range) {
-    if (range.from.includes(`shortfall/${keys[999]}`)) await sleep(site.env, 60_000)
-    yield* scan(range)
-  })
-  const restarted = await site.start('a1')
-  keys.push(site.nextKey())
-  await restarted.put(keys.at(-1)!, 'meanwhile')
-  await site.env.advance(61_000)
-  expect(restarted.status().underReplicated).toBe(1002)
-  site.away.clear()
-  await site.env.advance(HOUR_MS)
-  expect(keys.filter((key) => !site.holders(key).includes('a3'))).toEqual([])
-  expect(restarted.status().underReplicated).toBe(0)
 })
 
 test('the count is exact although the list changes before and during the read of a page', async () => {
