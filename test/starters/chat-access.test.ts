@@ -1,0 +1,40 @@
+import { writeFile } from 'node:fs/promises'
+import { expect, test } from 'vitest'
+import { filters, roles } from '../../starters/chat/access.ts'
+import { tokenOf } from '../features/files/scene.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
+
+const USERS = { ada: ['owner:crew', 'member:crew'], bob: ['member:crew'], cy: ['member:other'] }
+
+test("the chat's members write only as themselves, and only in their groups", async () => {
+  const tokenFile = `${await directory()}/tokens.json`
+  const tokens = Object.entries(USERS).map(([name, held]) => ({
+    name,
+    token: tokenOf(name),
+    roles: ['user', ...held],
+  }))
+  await writeFile(tokenFile, JSON.stringify({ roles, tokens }))
+  const { url } = await runningNode({ tokenFile, filters })
+  const message = (by: string) => ({ by, text: 'Hello', arrived: 0 })
+
+  for (const [user, method, path, data, status] of [
+    ['ada', 'POST', 'groups/crew/messages/1', message('ada'), 200],
+    ['bob', 'GET', 'groups/crew/messages/1', undefined, 200],
+    ['bob', 'POST', 'groups/crew/messages/2', message('ada'), 403],
+    ['bob', 'POST', 'groups/crew/messages/1', message('bob'), 403],
+    ['bob', 'DELETE', 'groups/crew/messages/1', undefined, 403],
+    ['cy', 'GET', 'groups/crew/messages/1', undefined, 403],
+    ['cy', 'POST', 'groups/crew/messages/3', message('cy'), 403],
+    ['bob', 'POST', 'groups/crew/names/bob', { name: 'Bob' }, 200],
+    ['bob', 'POST', 'groups/crew/names/ada', { name: 'Bob' }, 403],
+    ['ada', 'POST', 'groups/crew/info', { name: 'Crew' }, 200],
+    ['bob', 'POST', 'groups/crew/info', { name: 'Mine' }, 403],
+    ['ada', 'POST', 'users/ada/read', { crew: 1 }, 200],
+    ['bob', 'GET', 'users/ada/read', undefined, 403],
+  ] as const) {
+    const headers = { authorization: `Bearer ${tokenOf(user)}` }
+    const response = await fetch(`${url}/${path}`, { method, headers, body: JSON.stringify(data) })
+    expect(response.status, `${user}: ${method} ${path}: ${await response.text()}`).toBe(status)
+  }
+})
