@@ -1,13 +1,16 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { filters, roles } from '../../starters/chat/access.ts'
+import type { Filters } from '../../src/index.ts'
 import { tokenOf } from '../features/files/scene.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 
+// Not a static import: the starter's types need the installed package.
+const ACCESS = new URL('../../starters/chat/access.ts', import.meta.url).href
 const USERS = { ada: ['owner:crew', 'member:crew'], bob: ['member:crew'], cy: ['member:other'] }
 
 test("the chat's members write only as themselves, and only in their groups", async () => {
+  const { filters, roles } = (await import(ACCESS)) as { filters: Filters; roles: object }
   const tokenFile = `${await directory()}/tokens.json`
   const tokens = Object.entries(USERS).map(([name, held]) => ({
     name,
