@@ -175,7 +175,7 @@ export const GUARDS = {
   devices: {
     files: ['src/client/offline/replica/eviction.ts', 'src/client/offline/session/takeover.ts'],
     tests: [
-      'test/client/offline/{table,storage,file-store,device,erase,takeover*,sign-out,stranded}.test.ts',
+      'test/client/offline/{table,storage,file-store,device,erase,takeover,takeover-steps,sign-out,stranded}.test.ts',
     ],
   },
 }

@@ -202,17 +202,6 @@ test('a tab that follows the next user into its reused storage shows nothing of 
   await expect.poll(() => shown).toBe(0)
 })
 
-test("a tab that connects before it hears of a move does not deliver the next user's writes", async () => {
-  const { node, device, storage, tab, line } = await unaware()
-  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
-  line.heal()
-  await expect.poll(() => tab.sync.state.online).toBe(true)
-  await tab.sync.caughtUp()
-  expect((await node.state.list('sales/*')).length).toBe(1)
-  await device.visit(node, { ...as('bob'), storage })
-  expect((await node.state.list('sales/*')).length).toBe(2)
-})
-
 test('a late write stays with its user through the conversion, and their erase frees the key', async () => {
   const { node, device, tab } = await unaware()
   await tab.set('sales/2', 1)

@@ -8,6 +8,7 @@ import { Storages } from '../../../src/client/offline/session/storages.ts'
 import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
+import { FileTransport } from '../../../src/client/files/transport.ts'
 import { system } from '../../../src/client/system.ts'
 import { lineTo, tablet } from './tablet.ts'
 import { as, knownDevice, rotated, sharedByTabs, stalling, sue, unaware } from './rotation.ts'
@@ -281,4 +282,37 @@ test('without Web Locks, an erase leaves a storage assigned that a new token has
   await leaving.erase()
   await tab.visit(node)
   expect(arrived).toEqual(['sales/1', 'sales/2'])
+})
+
+test("a tab that connects before it hears of a move does not deliver the next user's writes", async () => {
+  const { node, device, storage, tab, line } = await unaware()
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  line.heal()
+  await expect.poll(() => tab.sync.state.online).toBe(true)
+  await tab.sync.caughtUp()
+  expect((await node.state.list('sales/*')).length).toBe(1)
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('a download that ends after its user has left is not stored', async () => {
+  const { node, quota, device } = await knownDevice()
+  const content = new Blob(['a photo'])
+  await node.state.set('shared/1', { photo: await node.putFile(content) })
+  let finish = () => {}
+  const download = vi
+    .spyOn(FileTransport.prototype, 'download')
+    .mockReturnValueOnce(new Promise((resolve) => (finish = () => resolve(content))))
+  onTestFinished(() => download.mockRestore())
+  const storage = sharedByTabs(quota)
+  let { token } = as('ada')
+  const line = await lineTo(node)
+  const tab = await tablet({ storage }).start(line, { token: () => token, keep: ['shared/*'] })
+  await expect.poll(() => download).toHaveBeenCalled()
+  line.cut()
+  token = sue.token
+  await tab.refreshUser()
+  finish()
+  await device.visit(node, { ...as('bob'), storage })
+  expect(quota.rows.filter((row) => row.includes(btoa('a photo')))).toEqual([])
 })

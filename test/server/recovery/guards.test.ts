@@ -1,12 +1,13 @@
 import { writeFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { NS_PER_MS } from '../../../src/core/env.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { browserOn } from '../../client/offline/catalogue.ts'
 import { tablet } from '../../client/offline/tablet.ts'
-import { tokenOf } from '../../features/files/scene.ts'
+import { GLOB, open, textAt } from '../../client/yjs/editor.ts'
+import { photo, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
@@ -160,4 +161,36 @@ test("conflict reports move from the storage of a new token to their user's own"
   await device.visit(node)
   expect((await stateOfNextUser()).conflicts).toEqual([])
   expect((await device.visit(node)).sync.state.conflicts).toMatchObject([{ path: 'notes/1' }])
+})
+
+test('a recovery fails if its device leaves before a file has arrived', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  let client = await device.visit(node)
+  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
+  await client.sync.caughtUp()
+  await node.startEmpty()
+  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  client = await device.visit(node)
+  const recovering = node.recover()
+  await expect.poll(() => client.sync.state.setAside).toBe(0)
+  await client.close()
+  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
+})
+
+test('--overwrite keeps what an open editor has typed since the loss', async () => {
+  const node = await LoneNode.open()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  const editor = await open(client)
+  await editor.save('before')
+  const port = Number(new URL(node.url).port)
+  await node.server.close()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  await editor.save(' during')
+  await node.startEmpty({ port })
+  await client.sync.caughtUp()
+  await editor.save(' after')
+  await editor.provider.destroy()
+  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
+  expect(await textAt(node.server)).toBe('before during after')
 })

@@ -1,9 +1,8 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { scratchDir } from '../../cli/command.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { append, GLOB, open, textAt } from '../../client/yjs/editor.ts'
-import { photo } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { read } from '../../repo/sources.ts'
 import { SkippingClock } from '../../state/feed/scene.ts'
@@ -156,38 +155,6 @@ test('a copy that is set aside stays when a set replaces the restored entry', as
   expect(await node.recover('--dismiss')).toMatchObject(said(0, /1 dropped/))
   expect(await node.status()).not.toContain('set aside')
   expect(await node.dataAt('notes/1')).toBe('monday, wednesday')
-})
-
-test('a recovery fails if its device leaves before a file has arrived', async () => {
-  const [node, device] = [await LoneNode.open(), tablet({ keep })]
-  let client = await device.visit(node)
-  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
-  await client.sync.caughtUp()
-  await node.startEmpty()
-  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
-  onTestFinished(() => void vi.unstubAllGlobals())
-  client = await device.visit(node)
-  const recovering = node.recover()
-  await expect.poll(() => client.sync.state.setAside).toBe(0)
-  await client.close()
-  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
-})
-
-test('--overwrite keeps what an open editor has typed since the loss', async () => {
-  const node = await LoneNode.open()
-  const client = await tablet({ keep: [GLOB] }).visit(node)
-  const editor = await open(client)
-  await editor.save('before')
-  const port = Number(new URL(node.url).port)
-  await node.server.close()
-  await expect.poll(() => client.sync.state.online).toBe(false)
-  await editor.save(' during')
-  await node.startEmpty({ port })
-  await client.sync.caughtUp()
-  await editor.save(' after')
-  await editor.provider.destroy()
-  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
-  expect(await textAt(node.server)).toBe('before during after')
 })
 
 test('a device that takes over a minute for an earlier offer is not absent', async () => {
