@@ -217,19 +217,26 @@ export class Cluster extends EventStream<ClusterEvent> {
   async distribute(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
     const { count, change, life } = await this.#workload.add(keys)
-    if (life !== undefined && life !== this.#distributedIn) await this.#markDistributed(life)
-    if (count > 0) await this.#rebalanceKeys(change)
+    const hasMarked =
+      life !== undefined && life !== this.#distributedIn && (await this.#markDistributed(life))
+    // A new marker is a further change of keys. Workers would wait for its notice, and hold back the next changes.
+    if (count > 0 || hasMarked) await this.#rebalanceKeys(hasMarked ? undefined : change)
     return count
   }
 
-  /** Ends the finding of lost keys. Reports a failure as an event, since the caller's keys have been added. */
-  async #markDistributed(life: string): Promise<void> {
+  /**
+   * Ends the finding of lost keys. Reports a failure as an event, since the caller's keys have been added.
+   * @returns true if the marker is new
+   */
+  async #markDistributed(life: string): Promise<boolean> {
     const { registry, options } = this.#parts
     try {
-      await new KeyMarkers(registry, options.slots).add('distributed', life)
+      const isNew = await new KeyMarkers(registry, options.slots).add('distributed', life)
       this.#distributedIn = life
+      return isNew
     } catch (error) {
       this.#report(error)
+      return false
     }
   }
 

@@ -267,6 +267,17 @@ describe('a change of keys', () => {
     expect(byWorker).toEqual([[slotOf('new', 64)], [slotOf('key-1', 64)]])
   })
 
+  test('is seen at once right after the first one of a registry', async () => {
+    const { cluster, pass } = await started({ slots: 64 })
+    const { running } = await employ(cluster, 'a')
+    await pass(2000)
+    for (const key of ['first', 'second']) {
+      await cluster.distribute([key])
+      await pass(0)
+      expect(running).toContain(key)
+    }
+  })
+
   test('is not missed if it runs beside another', async () => {
     const { cluster, sender, running, pass } = await busy()
     await sender.distribute(['first'])

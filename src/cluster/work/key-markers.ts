@@ -19,8 +19,9 @@ export class KeyMarkers {
     this.#slot = slots
   }
 
-  async add(marker: Marker, life: string): Promise<void> {
-    await this.#registry.addKeys(new Map([[this.#slot, [`${marker} ${life}`]]]))
+  /** Resolves to true if the marker is new. */
+  async add(marker: Marker, life: string): Promise<boolean> {
+    return (await this.#registry.addKeys(new Map([[this.#slot, [`${marker} ${life}`]]]))) > 0
   }
 
   async areKeysLost(life: string): Promise<boolean> {
