@@ -78,8 +78,11 @@ export function isWithinLimits(text: string): boolean {
 /** The length of a run of characters from which a regular expression skips it faster than a loop. */
 export const LONG_RUN = 32
 
-/** Matches valid characters and escapes in a JSON string. The limit of 1,024 repeats prevents a stack overflow. */
-const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
+/**
+ * Matches valid characters and escapes in a JSON string. The limit of 1,024 escapes prevents a stack overflow, and so does
+ * `*` in place of `+`: in a process with much compiled code, V8 stops optimising, and `+` takes stack for each character.
+ */
+const CHARACTERS = /[ !#-[\]-\uffff]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[ !#-[\]-\uffff]*){0,1024}/y
 const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
 const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
 /** Matches up to 256 array elements (numbers or strings), each with its comma. Lets the scanner skip them fast. */

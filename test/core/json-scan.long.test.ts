@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
@@ -81,4 +82,13 @@ test.each([
   ['["\\uaFf9\\/",1E+2,-', 'end of the text at position 18'],
 ])('the fault of %s is reported: %s', (text, fault) => {
   expect(() => scanJson(text)).toThrow(`unexpected ${fault}`)
+})
+
+// V8 does that by itself in a process that has compiled many regular expressions.
+test('a long string is scanned although regular expressions are not optimised', () => {
+  const module = new URL('../../dist/modules/core/json-scan.js', import.meta.url).href
+  const program = `(await import('${module}')).scanData(JSON.stringify('x'.repeat(7_000_000)))`
+  const flags = ['--no-regexp-optimization', '--input-type=module', '--eval', program]
+  const { status, stderr } = spawnSync(process.execPath, flags, { encoding: 'utf8' })
+  expect(status, stderr).toBe(0)
 })
