@@ -39,7 +39,7 @@ const NODE_PROGRAM = `
     if (step === 'work') {
       const cluster = await node.joined()
       await cluster.worker(node.status().id).start()
-      return process.send(cluster.worker(node.status().id).share)
+      return process.send(cluster.worker(node.status().id).shareOfSlots())
     }
     if (step === 'share') {
       const options = { worker: node.cluster.worker(node.status().id), by: 'text', from: '' }
