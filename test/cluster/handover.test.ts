@@ -267,7 +267,7 @@ describe('a change of keys', () => {
     expect(byWorker).toEqual([[slotOf('new', 64)], [slotOf('key-1', 64)]])
   })
 
-  test('is seen at once right after the first one of a registry', async () => {
+  test('is seen at once if it follows the first call of distribute', async () => {
     const { cluster, pass } = await started({ slots: 64 })
     const { running } = await employ(cluster, 'a')
     await pass(2000)

@@ -84,7 +84,7 @@ test.each([
   expect(() => scanJson(text)).toThrow(`unexpected ${fault}`)
 })
 
-// V8 does that by itself in a process that has compiled many regular expressions.
+// V8 stops optimising them in a process that has compiled many regular expressions.
 test('a long string is scanned although regular expressions are not optimised', () => {
   const module = new URL('../../dist/modules/core/json-scan.js', import.meta.url).href
   const program = `(await import('${module}')).scanData(JSON.stringify('x'.repeat(7_000_000)))`
