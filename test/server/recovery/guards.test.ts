@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import { connect } from '../../../src/client.ts'
 import { NS_PER_MS } from '../../../src/core/env.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -8,6 +9,7 @@ import { browserOn } from '../../client/offline/catalogue.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { GLOB, open, textAt } from '../../client/yjs/editor.ts'
 import { photo, tokenOf } from '../../features/files/scene.ts'
+import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
@@ -178,19 +180,31 @@ test('a recovery fails if its device leaves before a file has arrived', async ()
   expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
 })
 
-test('--overwrite keeps what an open editor has typed since the loss', async () => {
-  const node = await LoneNode.open()
-  const client = await tablet({ keep: [GLOB] }).visit(node)
-  const editor = await open(client)
-  await editor.save('before')
-  const port = Number(new URL(node.url).port)
-  await node.server.close()
-  await expect.poll(() => client.sync.state.online).toBe(false)
-  await editor.save(' during')
-  await node.startEmpty({ port })
-  await client.sync.caughtUp()
-  await editor.save(' after')
-  await editor.provider.destroy()
-  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
-  expect(await textAt(node.server)).toBe('before during after')
-})
+// A client of 0.6.0 does not report which versions it has edited, so the node must recognise the Yjs entry.
+test.for([
+  ['this version', async () => ({ connect })],
+  ['0.6.0', () => releasedClient('4de540a1')],
+] as const)(
+  '--overwrite keeps what an open editor has written since the loss, with a client of %s',
+  async ([, load]) => {
+    const node = await LoneNode.open()
+    const options = { offline: 'app', keep: [GLOB], directory: scratchDir(), WebSocket }
+    const client = (await load()).connect(node.url, options)
+    onTestFinished(async () => void (await client.close()))
+    await client.sync.caughtUp()
+    const editor = await open(client)
+    await editor.save('before')
+    const port = Number(new URL(node.url).port)
+    await node.server.close()
+    await expect.poll(() => client.sync.state.online).toBe(false)
+    await editor.save(' during')
+    await node.startEmpty({ port })
+    await client.sync.caughtUp()
+    await editor.save(' after')
+    await editor.provider.destroy()
+    expect(await node.recover('--overwrite')).toMatchObject(
+      said(0, /^No connected device has a copy/),
+    )
+    expect(await textAt(node.server)).toBe('before during after')
+  },
+)
