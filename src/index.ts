@@ -53,6 +53,8 @@ export type {
   ValueWrite,
   VersionedEntry,
 } from './state/values.ts'
+export { defineFilters } from './state/rules/typed-filters.ts'
+export { type StateWrite, type TypedState, typedState } from './state/typed-state.ts'
 export type { Condition } from './state/writes/version.ts'
 export type { PatchForm, WriteRequest, WriteResult } from './state/writes/writing.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'

@@ -3,10 +3,11 @@ import { isGlob, pathFault } from '../core/path.ts'
 import { MAX_BATCH_WRITES } from '../core/protocol/requests.ts'
 import type { CountQuery, ListQuery } from '../core/query/options.ts'
 import type { Reads } from '../core/reads.ts'
+import type { TypedReads } from '../core/typed.ts'
 import type { Client } from './client.ts'
 import { DEVICE_READS, type DeviceReads } from './find.ts'
 import { ClientError, clientError } from './error.ts'
-import type { ActionReads, ActionWrite } from './typed.ts'
+import type { ActionWrite } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
 
 /** A schema of zod, valibot or another library that follows Standard Schema, or else a JSON Schema. */
@@ -32,7 +33,7 @@ export interface Action<Args, Paths = unknown> {
   readonly schema?: ArgsSchema<Args>
   /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
   readonly run: (
-    read: unknown extends Paths ? Reads : ActionReads<Paths>,
+    read: unknown extends Paths ? Reads : TypedReads<Paths>,
     args: Args,
     call: ActionCall,
   ) => Returned<unknown extends Paths ? Pick<Draft, 'op' | 'path' | 'data'> : ActionWrite<Paths>>

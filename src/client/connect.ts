@@ -1,14 +1,8 @@
+import type { KeyOf, Strict } from '../core/typed.ts'
 import { Client } from './client.ts'
 import type { Addresses, AnyClientOptions, ClientOptions } from './options.ts'
 import { assertRandomness } from './system.ts'
-import type {
-  GlobOfKeepIsNotAmong,
-  Keeping,
-  KeepingLiterals,
-  KeyOf,
-  Strict,
-  TypedClient,
-} from './typed.ts'
+import type { GlobOfKeepIsNotAmong, Keeping, KeepingLiterals, TypedClient } from './typed.ts'
 
 /**
  * Connects to a node. The connection is made in the background, and again whenever it is lost; requests wait for it.

@@ -20,7 +20,8 @@ import {
   watchTarget,
 } from './stores.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
-import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
+import type { DataAt, Known } from '../core/typed.ts'
+import type { ListAt, TypedClient, ValueAt } from './typed.ts'
 
 /** Returns the empty state of a watch, for server-side rendering and for the start of hydration. */
 const nothing = (): Seen<unknown> => NOTHING

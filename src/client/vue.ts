@@ -36,7 +36,8 @@ import {
   watchStore,
   watchTarget,
 } from './stores.ts'
-import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
+import type { DataAt, Known } from '../core/typed.ts'
+import type { ListAt, TypedClient, ValueAt } from './typed.ts'
 
 /** A read-only ref for each field, so that the result can be destructured. */
 export type Refs<T> = { readonly [Name in keyof T]: ComputedRef<T[Name]> }
