@@ -1,3 +1,4 @@
+import { mapWithPlaces } from './list-places.ts'
 import { isObject, serializable, type StateEntry, type Value } from './value.ts'
 import type { Watched } from './watch.ts'
 
@@ -68,22 +69,13 @@ function copyOfList(
   before: readonly StateEntry[],
   copies: readonly StateEntry[],
 ): StateEntry[] {
-  // Most changes leave both ends of a list alone, so only the middle needs a lookup by path.
-  const shorter = list.length > MAX_CHECKED_ENTRIES ? Math.min(list.length, before.length) : 0
-  let [head, tail] = [0, 0]
-  while (head < shorter && list[head] === before[head]) head++
-  while (head + tail < shorter && list[list.length - 1 - tail] === before[before.length - 1 - tail])
-    tail++
-  const places = new Map<string, number>()
-  for (let at = head; at < before.length - tail; at++) places.set(before[at]!.path, at)
-  const middle = list.slice(head, list.length - tail).map((entry) => {
-    const at = places.get(entry.path) ?? before.length
-    if (shorter > 0 && before[at] === entry) return copies[at]!
+  const isChecked = list.length <= MAX_CHECKED_ENTRIES
+  return mapWithPlaces(list, before, (entry, at) => {
+    if (!isChecked && before[at] === entry) return copies[at]!
     const copy = copyOf(entry, copies[at])
     // The app may have frozen a copy that is reused.
     return copy === copies[at] ? copy : serializable(copy)
   })
-  return copies.slice(0, head).concat(middle, copies.slice(before.length - tail, before.length))
 }
 
 export function isEqual(original: unknown, other: unknown): boolean {

@@ -9,6 +9,7 @@ import type { ShownWrite } from '../../../src/client/offline/parts.ts'
 import { fieldsOf } from '../../../src/core/query/fields.ts'
 import type { ListOptions } from '../../../src/core/query/options.ts'
 import { targetOf } from '../../../src/core/query/target.ts'
+import { runCount } from '../../support/tiers.ts'
 
 const PATHS = Array.from({ length: 400 }, (_, n) => `a/${n}`)
 const TEXTS = ['', 'a', 'ab', 'Äb', 'B', 'b\uffff', 'crème', '2026-01-01T09:00+02:00', '12']
@@ -155,6 +156,44 @@ test('indexes answer as a scan does, while entries arrive and writes are pending
       },
     ),
     { numRuns: 30 },
+  )
+})
+
+test('an updated answer equals a fresh one, also while the known part of its list changes', () => {
+  const queries = fc.array(query, { minLength: 6, maxLength: 6 })
+  const known = fc.constantFrom(undefined, undefined, undefined, 'all', 'first', 'nothing')
+  const steps = fc.array(fc.tuple(step, known), { size: 'max', maxLength: 20 })
+  fc.assert(
+    fc.property(pool, steps, queries, (all, played, asked) => {
+      const { table, overlay, play } = device(all)
+      const answers = new Answers(table, overlay)
+      const views = asked.map(({ where, orderBy, order, collate, limit }, at) => {
+        // Random conditions leave few entries, so half of the lists have none.
+        const options = { where: at % 2 ? where : {}, orderBy, order, limit }
+        const target = targetOf('a/*', { ...options, collate: orderBy && collate })
+        const selector = new Selector(target, table)
+        return { selector, answer: answers.find(selector) }
+      })
+      for (const [each, part] of played) {
+        overlay.changed.clear()
+        // Random paths would rarely be among the first three.
+        const first = views[0]!.answer.versions[each.from % 4]
+        play({ ...each, from: first ? PATHS.indexOf(first.path) : each.from })
+        if (part) table.coverages.clear()
+        if (part === 'all') table.cover(new Selector('a/*', table))
+        for (const view of views) {
+          const { selector, answer: before } = view
+          if (part === 'first') table.cover(selector, before.versions.at(-1))
+          // A complete answer stays as it is until one of its glob's entries changes.
+          const changed = new Set(overlay.changed).add(PATHS[0]!)
+          view.answer = answers.update(selector, before, changed)
+          const fresh = answers.find(selector)
+          expect(view.answer.versions.map(textOf)).toEqual(fresh.versions.map(textOf))
+          expect(view.answer.complete).toBe(fresh.complete)
+        }
+      }
+    }),
+    { numRuns: runCount(30, { soak: 300 }) },
   )
 })
 

@@ -15,7 +15,11 @@ export interface Answer {
   readonly versions: readonly Version[]
   /** False if the device may lack entries that belong to the answer. */
   readonly complete: boolean
+  /** The end of the part of the list that the device knows, if it knows only a part. */
+  readonly last?: Version | undefined
 }
+
+type Test = (version: Version) => boolean
 
 /** Answers reads from a device's table and outbox. */
 export class Answers {
@@ -27,43 +31,56 @@ export class Answers {
     this.#overlay = overlay
   }
 
-  /** @param among if given, no other version can belong to the answer */
-  find(selector: Selector, among?: readonly Version[]): Answer {
-    const { target, query, globs } = selector
+  find(selector: Selector): Answer {
+    const { target } = selector
     if (!isGlob(target)) {
       const version = this.#overlay.get(target)
       const complete = version !== undefined || this.#table.hasReadAll(selector)
       return { versions: version?.data ? [version] : [], complete }
     }
-    const hasAll = this.#table.hasAll(selector)
-    const cut = hasAll ? undefined : this.#table.coverages.get(target)
-    const last = cut && areCovered(globs, cut.globs) ? cut.last : undefined
-    const accepts = (version: Version) =>
-      selector.accepts(version, version.pending ? undefined : last)
-    const versions = selector.first(
-      among?.filter(accepts) ??
-        this.#overlay.search((set, isShown) =>
-          firstAccepted(set, selector, (version) => isShown(version) && accepts(version)),
-        ),
-    )
-    // An empty answer has no gap.
-    if (versions.length === 0) return { versions, complete: this.#table.hasReadAll(selector) }
-    const isFull = last !== undefined && versions.length === query.limit
-    return { versions, complete: hasAll || (isFull && selector.accepts(versions.at(-1)!, last)) }
+    return this.#answer(selector, (accepts) => this.#search(selector, accepts))
   }
 
   /** Updates an answer after changes at `paths`. Searches the table only if entries may move up into a limit. */
   update(selector: Selector, before: Answer, paths: ReadonlySet<string>): Answer {
     const changed = [...paths].filter((path) => !isGlob(path) && selector.matches(path))
     if (changed.length === 0 && before.complete) return before
-    const stay = before.versions.filter(({ path }) => !paths.has(path))
-    const { limit } = selector.query
-    const mayMoveUp =
-      stay.length < before.versions.length || this.#table.coverages.has(selector.target)
-    if (limit < Infinity && mayMoveUp) return this.find(selector)
-    return this.find(
-      selector,
-      stay.concat(changed.flatMap((path) => this.#overlay.get(path) ?? [])),
+    if (!isGlob(selector.target)) return this.find(selector)
+    return this.#answer(selector, (accepts, last) => {
+      if (last !== before.last) return this.#search(selector, accepts)
+      const versions = selector.merge(
+        before.versions.filter(({ path }) => !paths.has(path)),
+        changed.flatMap((path) => this.#overlay.get(path) ?? []).filter(accepts),
+      )
+      // The entries behind the end of a full list were not looked at.
+      const end = selector.query.limit - 1
+      const mayMoveUp =
+        before.versions[end] &&
+        !(versions[end] && selector.accepts(versions[end], before.versions[end]))
+      return mayMoveUp ? this.#search(selector, accepts) : versions
+    })
+  }
+
+  /** @param select returns the first versions that `accepts` takes, in the order of the list */
+  #answer(selector: Selector, select: (accepts: Test, last?: Version) => Version[]): Answer {
+    const { target, query, globs } = selector
+    const hasAll = this.#table.hasAll(selector)
+    const cut = hasAll ? undefined : this.#table.coverages.get(target)
+    const last = cut && areCovered(globs, cut.globs) ? cut.last : undefined
+    const accepts: Test = (version) => selector.accepts(version, version.pending ? undefined : last)
+    const versions = select(accepts, last)
+    // An empty answer has no gap.
+    if (versions.length === 0) return { versions, last, complete: this.#table.hasReadAll(selector) }
+    const isFull = last !== undefined && versions.length === query.limit
+    const complete = hasAll || (isFull && selector.accepts(versions.at(-1)!, last))
+    return { versions, last, complete }
+  }
+
+  #search(selector: Selector, accepts: Test): Version[] {
+    return selector.first(
+      this.#overlay.search((set, isShown) =>
+        firstAccepted(set, selector, (version) => isShown(version) && accepts(version)),
+      ),
     )
   }
 

@@ -14,6 +14,7 @@ import { collation, folded } from '../../../core/query/texts.ts'
 import { sorting, STEP_ITEMS, type Steps } from '../slices.ts'
 import type { Version } from './version.ts'
 import { keyOfField } from '../../../core/query/whole.ts'
+import { firstWhere } from './binary-search.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */
 const EXAMPLES = 20
@@ -128,7 +129,9 @@ export class FieldIndex {
       start
         ? this.#compareKeys(item.key, start.key) || this.#breakTie(item, start.path, start.place)
         : 0
-    const edge = this.#firstWhere((item) => (isDescending ? order(item) > 0 : order(item) >= 0))
+    const edge = firstWhere(this.#items, (item) =>
+      isDescending ? order(item) > 0 : order(item) >= 0,
+    )
     for (const run of isDescending ? runs.reverse() : runs) {
       const from = isDescending ? run[0] : Math.max(run[0], edge)
       const to = isDescending ? Math.min(run[1], edge) : run[1]
@@ -156,25 +159,14 @@ export class FieldIndex {
   }
 
   #runOf([low, high]: Span): Run {
-    const from = this.#firstWhere(({ key }) => compareKeys(key, low) >= 0)
+    const from = firstWhere(this.#items, ({ key }) => compareKeys(key, low) >= 0)
     return [
       from,
       Math.max(
         from,
-        this.#firstWhere(({ key }) => compareKeys(key, high) > 0),
+        firstWhere(this.#items, ({ key }) => compareKeys(key, high) > 0),
       ),
     ]
-  }
-
-  /** Finds by binary search the first item for which a test holds. It must hold for all later ones too. */
-  #firstWhere(holds: (item: Item) => boolean): number {
-    let [low, high] = [0, this.size]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (holds(this.#items[middle]!)) high = middle
-      else low = middle + 1
-    }
-    return low
   }
 
   readonly #compare = (a: Item, b: Item): number =>
@@ -208,7 +200,8 @@ export class FieldIndex {
       for (const [, after] of changes.values()) this.#itemsOf(after, items)
       this.#setItems(items.sort(this.#compare))
     } else {
-      const placeOf = (item: Item) => this.#firstWhere((each) => this.#compare(each, item) >= 0)
+      const placeOf = (item: Item) =>
+        firstWhere(this.#items, (each) => this.#compare(each, item) >= 0)
       for (const [before, after] of changes.values()) {
         for (const item of this.#itemsOf(before)) {
           this.#items.splice(placeOf(item), 1)

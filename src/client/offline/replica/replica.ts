@@ -1,9 +1,12 @@
+import { sharedValue } from '../../../core/copy.ts'
 import { elementsIn, fieldsIn } from '../../../core/json.ts'
+import { mapWithPlaces } from '../../../core/list-places.ts'
 import { EVERYTHING, intersect, isGlob } from '../../../core/path.ts'
 import { isCovered } from '../../../core/patterns.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { type Count, type Found, type Source, withSource } from '../../../core/query/options.ts'
 import { patternOf } from '../../../core/query/target.ts'
+import type { Value } from '../../../core/value.ts'
 import { type Entry, timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
@@ -46,6 +49,8 @@ type ReplicaHost = OfflineHost &
 interface View {
   readonly selector: Selector
   answer?: Answer | undefined
+  /** The versions that were shown last, and the entry of each. */
+  shown?: { versions: readonly Version[]; entries: readonly Entry[] }
   /** True if the table has just stored the node's value, which makes the watch live. */
   isFresh?: boolean
   /** True while a synced glob that the watch depends on fails. */
@@ -59,9 +64,6 @@ const REPORTS_PER_ROUND = 8
 
 /** The longest wait of a step for its report. */
 const REPORT_DELAY_MS = 100
-
-/** The entries that watches have shown, so that unchanged ones keep their identity. */
-const shownEntries = new WeakMap<Version, Entry>()
 
 /** One user's copy of the data on this device. It stores all updates from nodes, and serves all reads. */
 export class Replica {
@@ -730,9 +732,8 @@ export class Replica {
     // Wait for the node's list rather than show a part of it first.
     const isWorthShowing = versions.some(({ pending }) => pending || this.#host.isUnreachable())
     if (answer !== before && (complete || isWorthShowing || shared.value !== undefined)) {
-      const entries = versions.map(
-        (each) => shownEntries.get(each) ?? shownEntries.set(each, entryOf(each)).get(each)!,
-      )
+      const entries = entriesOf(versions, view.shown, shared.value)
+      view.shown = { versions, entries }
       shared.show(isGlob(selector.target) ? entries : (entries[0] ?? null), complete, live)
     }
     shared.setLive(live)
@@ -741,6 +742,14 @@ export class Replica {
     if (hasFailed && !view.hasKeptFailed) this.#host.resubscribe(shared)
     view.hasKeptFailed = hasFailed
   }
+}
+
+/** Parses only the versions that are new. Entries that equal those of `value` keep their identity. */
+function entriesOf(versions: readonly Version[], shown: View['shown'], value: Value | undefined) {
+  const entries = mapWithPlaces(versions, shown?.versions ?? [], (version, at) =>
+    shown?.versions[at] === version ? shown.entries[at]! : entryOf(version),
+  )
+  return sharedValue(value, entries) as readonly Entry[]
 }
 
 /** True if a read may find entries of the glob. */

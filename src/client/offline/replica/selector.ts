@@ -8,6 +8,7 @@ import { exactJson, patternOf } from '../../../core/query/target.ts'
 import { testsSet } from '../../../core/query/sets.ts'
 import { termsIn } from '../../../core/query/terms.ts'
 import { clientError } from '../../error.ts'
+import { firstWhere } from './binary-search.ts'
 import { isListed, type Version } from './version.ts'
 
 /** Starts the text of a search among the conditions. */
@@ -78,6 +79,21 @@ export class Selector {
     }
     trim()
     return found.map(({ version }) => version)
+  }
+
+  /** Like {@link first} for both lists together, but reads few entries of the one that is sorted already. */
+  merge(sorted: readonly Version[], added: readonly Version[]): Version[] {
+    const { compare, limit } = this.query
+    const isSortCheaper = added.length * Math.log2(sorted.length + 2) > sorted.length
+    if (isSortCheaper) return this.first(sorted.concat(added))
+    const merged = [...sorted]
+    for (const version of added) {
+      const cursor = this.#cursorOf(version)
+      const place = firstWhere(merged, (each) => compare(this.#cursorOf(each), cursor) > 0)
+      merged.splice(place, 0, version)
+    }
+    merged.splice(limit)
+    return merged
   }
 
   /** True if rounded numbers may have put a version that a node has listed out of its place. */
