@@ -12,6 +12,7 @@ const ENTRIES = {
   './vue': 'vue',
   './yjs': 'yjs',
   './account': 'account',
+  './tanstack': 'tanstack',
 }
 
 /** The libraries that become part of the bundle. */
@@ -101,6 +102,7 @@ function manifest() {
         vue: ['./cjs/vue.d.ts'],
         yjs: ['./cjs/yjs.d.ts'],
         account: ['./cjs/account.d.ts'],
+        tanstack: ['./cjs/tanstack.d.ts'],
       },
     },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },

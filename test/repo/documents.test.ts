@@ -55,7 +55,7 @@ test('every door is an export of the package, and every export a door', () => {
       ...(name !== 'yjs' && { 'module-sync': files }),
       require: cjs,
     }
-    const isOfClient = ['client', 'react', 'vue', 'yjs', 'account'].includes(name)
+    const isOfClient = ['client', 'react', 'vue', 'yjs', 'account', 'tanstack'].includes(name)
     expected.set(name === 'index' ? '.' : `./${name}`, { ...(isOfClient && others), ...files })
   }
   expect(exports).toEqual(Object.fromEntries(expected))
