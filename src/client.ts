@@ -38,6 +38,7 @@ export type {
   WriteOutcome,
   Written,
 } from './client/writes.ts'
+export type { SchemaIssue } from './core/issues.ts'
 export type { CommitLevel } from './core/commitment.ts'
 export type {
   Count,

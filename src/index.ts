@@ -3,6 +3,7 @@ export { type ErrorCode, SkerryError, skerryError, skerryErrorFrom } from './cor
 export type { FileReference, FileStatus } from './features/files/plugin.ts'
 export type { Commitment, CommitLevel } from './core/commitment.ts'
 export type { Entry } from './core/entry.ts'
+export type { SchemaIssue } from './core/issues.ts'
 export { jsonElements, jsonMembers } from './core/json.ts'
 export type { Env } from './core/env.ts'
 export type { FeedChange, FollowOptions } from './core/follow.ts'

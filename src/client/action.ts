@@ -1,4 +1,5 @@
 import { type ActionCall, CALL_MARK, parentOf, unmarked } from '../core/action.ts'
+import { plainIssues, type StandardIssue } from '../core/issues.ts'
 import { isGlob, pathFault } from '../core/path.ts'
 import { MAX_BATCH_WRITES } from '../core/protocol/requests.ts'
 import type { CountQuery, ListQuery } from '../core/query/options.ts'
@@ -22,7 +23,7 @@ interface Standard<Args> {
 }
 
 interface Outcome {
-  readonly issues?: readonly { readonly message: string }[] | undefined
+  readonly issues?: readonly StandardIssue[] | undefined
 }
 
 type Returned<Write> = readonly Write[] | Promise<readonly Write[]>
@@ -99,10 +100,15 @@ function refuse(why: string): never {
 
 /** Only the node can check a JSON Schema. */
 function assertFits(schema: ArgsSchema<unknown> | undefined, args: unknown): void {
-  const [issue] = (schema?.['~standard']?.validate(args) as Outcome | undefined)?.issues ?? []
-  if (issue === undefined) return
-  const message = `the arguments don't fit the action's schema: ${issue.message}`
-  throw new ClientError({ code: 'SKERRY_SCHEMA_VIOLATED', status: 400, message })
+  const issues = (schema?.['~standard']?.validate(args) as Outcome | undefined)?.issues
+  if (!issues?.[0]) return
+  const message = `the arguments don't fit the action's schema: ${issues[0].message}`
+  throw new ClientError({
+    code: 'SKERRY_SCHEMA_VIOLATED',
+    status: 400,
+    message,
+    issues: plainIssues(issues),
+  })
 }
 
 /** Runs an action on the device. If that lacks anything that the action reads, only the node can judge the call. */

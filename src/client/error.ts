@@ -1,4 +1,5 @@
 import { clientErrors } from '../core/errors/client.ts'
+import type { SchemaIssue } from '../core/issues.ts'
 
 interface ErrorKind {
   readonly status: number
@@ -14,6 +15,8 @@ export interface Refusal {
   readonly reason?: string
   /** The index of the write that has failed a batch, from 0. Nodes up to 0.6.0 send none. */
   readonly item?: number
+  /** With SKERRY_SCHEMA_VIOLATED: the problems in the fields that the caller has sent or may read. Nodes up to 0.7.0 send none. */
+  readonly issues?: readonly SchemaIssue[]
   /** The path of the write, if too few nodes acknowledged it (SKERRY_COMMIT_UNREACHED). Absent for a delete. */
   readonly path?: string
   /** The ids of the nodes that have stored the write. Set only for the error SKERRY_COMMIT_UNREACHED. */
@@ -40,16 +43,19 @@ export class ClientError extends Error {
   readonly status: number
   /** The full error response; with SKERRY_COMMIT_UNREACHED it lists the nodes that have the write. */
   readonly refusal: Refusal
+  /** With SKERRY_SCHEMA_VIOLATED: the problems by field, as in {@link Refusal.issues}. */
+  declare readonly issues?: readonly SchemaIssue[]
   /** Set if the write of the failed call stays in `sync.state.refused`. Repeating the call could apply it twice. */
   declare readonly kept?: true
 
   constructor(refusal: Refusal, cause?: unknown) {
-    const { code, status, message } = refusal
+    const { code, status, message, issues } = refusal
     super(message, cause === undefined ? undefined : { cause })
     this.refusal = { ...refusal }
     this.name = 'ClientError'
     this.code = code
     this.status = status
+    if (issues) this.issues = issues
   }
 }
 

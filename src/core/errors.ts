@@ -17,6 +17,7 @@ import { serverErrors } from './errors/server.ts'
 import { stateErrors } from './errors/state.ts'
 import { storeErrors } from './errors/store.ts'
 import { transferErrors } from './errors/transfers.ts'
+import type { SchemaIssue } from './issues.ts'
 
 /**
  * The table of errors: code → HTTP status and message. A message names the fault and its remedy.
@@ -71,6 +72,8 @@ export class SkerryError extends Error {
   readonly code: ErrorCode
   /** The HTTP status for this error. */
   readonly status: number
+  /** With SKERRY_SCHEMA_VIOLATED: the problems in the fields that the caller has sent or may read. */
+  declare readonly issues?: readonly SchemaIssue[]
 
   constructor(code: ErrorCode, status: number, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })

@@ -6,7 +6,7 @@ import type { BranchAnswer, Question } from '../core/hash-tree.ts'
 import { assertPattern, matches } from '../core/path.ts'
 import { deleteMistake } from '../core/mistakes/arguments.ts'
 import { type Doubt, report as reportMistake } from '../core/strictness.ts'
-import { checkCommitOptions, DOUBT } from './writes/checks.ts'
+import { checkCommitOptions, DOUBT, FROM_HISTORY } from './writes/checks.ts'
 import type { Change } from '../store/entry-store.ts'
 import {
   type CommitOptions,
@@ -502,10 +502,17 @@ export class State extends Queries {
       const past = history.stored(path, version, viewer)
       const { writes, numbers } = await undoing(path, version, past, store.nodeId)
       // The names may be of fields that a read filter hides.
-      return { writes, counts: [], numbers: rules.reader(path) ? [] : numbers }
+      return {
+        writes: writes.map(fromHistory),
+        counts: [],
+        numbers: rules.reader(path) ? [] : numbers,
+      }
     }
     const data = await history.dataOf(path, version, viewer)
-    return { writes: [{ op: 'set', path, data }], counts: await this.countsSetBack(path, data) }
+    return {
+      writes: [fromHistory({ op: 'set', path, data })],
+      counts: await this.countsSetBack(path, data),
+    }
   }
 
   /** Lists the counters of an entry to which a `set` of this data would give another value. */
@@ -568,4 +575,8 @@ function split({
 
 function entryOf(result: WriteResult): Entry {
   return (result as { entry: Entry }).entry
+}
+
+function fromHistory(write: WriteRequest): WriteRequest {
+  return { ...write, [FROM_HISTORY]: true }
 }

@@ -4,9 +4,16 @@ export function refusalOf({
   code,
   status,
   message,
-  refusal: { item, reason },
+  refusal: { item, reason, issues },
 }: ClientError): Refusal {
-  return { code, status, message, ...(item !== undefined && { item }), ...(reason && { reason }) }
+  return {
+    code,
+    status,
+    message,
+    ...(item !== undefined && { item }),
+    ...(reason && { reason }),
+    ...(issues && { issues }),
+  }
 }
 
 /** The error of a transaction on a storage that has passed to another token. The transaction has changed nothing. */

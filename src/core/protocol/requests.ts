@@ -1,4 +1,5 @@
 import type { CommitLevel } from '../commitment.ts'
+import type { SchemaIssue } from '../issues.ts'
 
 // The requests of a client, and the node's answers. A function that builds a request returns its fields without the
 // braces and the id. They are built as text, since `JSON.stringify` can't write timestamps and long numbers.
@@ -142,6 +143,8 @@ export interface Failure {
   /** The HTTP status that the same failure has over REST. */
   readonly status: number
   readonly message: string
+  /** For data that violates a schema: its problems. */
+  readonly issues?: readonly SchemaIssue[] | undefined
   /** For a batch: the index of the refused write. */
   readonly item?: number
   /** For a write that is stored, but has not reached its commit level: its path, and the nodes that have and lack it. */

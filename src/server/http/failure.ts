@@ -17,10 +17,11 @@ const RETRY_AFTER_SECONDS = 60
 
 /** The body of every error response. */
 export function failureJson(failure: SkerryError): string {
-  const { code, message } = failure
+  const { code, message, issues } = failure
   return JSON.stringify({
     code,
     message,
+    issues,
     reason: reasonIn(failure),
     ...(failure instanceof BatchError && { item: failure.item }),
   })

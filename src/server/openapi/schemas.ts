@@ -20,6 +20,14 @@ export const schemas = {
       code: { type: 'string', pattern: '^SKERRY_[A-Z_]+$' },
       message: text,
       reason: text,
+      issues: {
+        type: 'array',
+        description: 'With SKERRY_SCHEMA_VIOLATED: the problems, each with the path of its field.',
+        items: having({
+          path: { type: 'array', items: { oneOf: [text, { type: 'integer' }] } },
+          message: text,
+        }),
+      },
     }),
     required: ['code', 'message'],
     description: 'What went wrong; docs/reference/errors.md lists the codes.',

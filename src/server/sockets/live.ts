@@ -535,9 +535,9 @@ class LiveSocket {
 }
 
 function fieldsOf(failure: SkerryError): Failure {
-  const { code, status, message } = failure
-  if (failure instanceof BatchError) return { code, status, message, item: failure.item }
-  if (!(failure instanceof CommitError)) return { code, status, message }
+  const { code, status, message, issues } = failure
+  if (failure instanceof BatchError) return { code, status, message, issues, item: failure.item }
+  if (!(failure instanceof CommitError)) return { code, status, message, issues }
   const { committed, missing, results } = failure
   const paths = results.flatMap((result) => ('entry' in result ? result.entry.path : []))
   return { code, status, message, path: paths[0], committed, missing }

@@ -17,6 +17,7 @@ import { ReadFilter } from './read-filter.ts'
 import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
+import { schemaError } from './violation.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */
 export type StateVerb = 'read' | 'write' | 'delete'
@@ -182,8 +183,8 @@ export class Rules {
   }
 
   #assertSchema(path: string, text: string): void {
-    const fault = this.#schemaOf(path)?.faultOf(text)
-    if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
+    const violation = this.#schemaOf(path)?.violationOf(text)
+    if (violation) throw schemaError(path, text, violation)
   }
 
   filtersWrites(path: string): boolean {

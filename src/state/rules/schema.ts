@@ -1,13 +1,15 @@
 import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { allErrorsFinder, issuesOf } from './ajv-issues.ts'
 import {
   isStandardSchema,
   fieldAt,
-  standardFaultIn,
+  standardViolationOf,
   type StandardSchema,
   stepTo,
 } from './standard-schema.ts'
+import type { Violation } from './violation.ts'
 
 const OPTIONS: Options = {
   strict: true,
@@ -60,8 +62,8 @@ type Draft = '07' | '2020-12'
 
 type JsonSchema = Readonly<Record<string, unknown>>
 
-/** Describes the first way in which a value violates a schema; undefined if it fits. */
-type Check = (value: unknown) => string | undefined
+/** Returns undefined if the value fits the schema. */
+type Check = (value: unknown) => Violation | undefined
 
 /** A JSON Schema or a Standard Schema, ready to check data. */
 export class Schema {
@@ -73,13 +75,18 @@ export class Schema {
    */
   constructor(name: string, schema: JsonSchema | StandardSchema) {
     this.#check = isStandardSchema(schema)
-      ? (value) => standardFaultIn(value, schema)
+      ? (value) => standardViolationOf(value, schema)
       : compiled(name, schema)
+  }
+
+  /** Checks the JSON text `data`; undefined if it fits. */
+  violationOf(data: string): Violation | undefined {
+    return this.#check(JSON.parse(data))
   }
 
   /** Describes the first way in which the JSON text `data` violates the schema; undefined if it fits. */
   faultOf(data: string): string | undefined {
-    return this.#check(JSON.parse(data))
+    return this.violationOf(data)?.fault
   }
 }
 
@@ -93,9 +100,10 @@ export function describedSchema(schema: JsonSchema | StandardSchema): JsonSchema
 /** One checker of schemas for each draft, since a meta-schema takes far longer to compile than most schemas. */
 const schemaCheckers = new Map<Draft, Ajv>()
 
-function newAjv(draft: Draft): Ajv {
+function newAjv(draft: Draft, more?: Options): Ajv {
   if (validators === undefined) throw new TypeError('loadValidators() comes first')
-  const ajv = draft === '07' ? new validators.Ajv(OPTIONS) : new validators.Ajv2020(OPTIONS)
+  const options = { ...OPTIONS, ...more }
+  const ajv = draft === '07' ? new validators.Ajv(options) : new validators.Ajv2020(options)
   validators.formats.default(ajv)
   // Ajv's own `uniqueItems` takes quadratic time.
   return ajv.removeKeyword('uniqueItems').addKeyword(UNIQUE_ITEMS)
@@ -113,7 +121,16 @@ function compiled(name: string, schema: JsonSchema): Check {
     void checker.validateSchema(schema, true)
     // An instance for each schema, since two may have the same `$id`.
     const validate = newAjv(draft).compile(schema)
-    return (value) => (validate(value) ? undefined : faultText(validate.errors![0]!))
+    let allErrorsOf: ReturnType<typeof allErrorsFinder> | undefined
+    return (value) => {
+      if (validate(value)) return undefined
+      const first = validate.errors!
+      const issues = () => {
+        allErrorsOf ??= allErrorsFinder(schema, (options) => newAjv(draft, options))
+        return issuesOf(allErrorsOf(value) ?? first, value)
+      }
+      return { fault: faultText(first[0]!), issues }
+    }
   } catch (error) {
     throw skerryError('OPTION_INVALID', name, 'this schema', messageOf(error))
   }

@@ -1,12 +1,9 @@
 import { messageOf } from '../../core/errors.ts'
+import type { StandardIssue } from '../../core/issues.ts'
+import type { Violation } from './violation.ts'
 
 interface Outcome {
-  readonly issues?:
-    | readonly {
-        readonly message: string
-        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
-      }[]
-    | undefined
+  readonly issues?: readonly StandardIssue[] | undefined
 }
 
 /** A schema of zod, valibot, or another library that follows [Standard Schema](https://standardschema.dev). */
@@ -38,21 +35,23 @@ export function offeredJsonSchema(schema: StandardSchema): Record<string, unknow
   }
 }
 
-/** Describes the first way in which a value violates a schema; undefined if it fits. */
-export function standardFaultIn(value: unknown, schema: StandardSchema): string | undefined {
+/** Checks a value by a schema; undefined if it fits. */
+export function standardViolationOf(value: unknown, schema: StandardSchema): Violation | undefined {
   try {
     const outcome = schema['~standard'].validate(value)
     if ('then' in outcome) {
       // The write is refused in any case. An unhandled rejection would end the process.
       outcome.catch(() => undefined)
-      return 'a check of the schema is asynchronous or has thrown, which none may'
+      const fault = 'a check of the schema is asynchronous or has thrown, which none may'
+      return { fault, issues: () => [] }
     }
-    if (!outcome.issues) return undefined
-    const { message = 'no reason given', path = [] } = outcome.issues[0] ?? {}
+    const { issues } = outcome
+    if (!issues) return undefined
+    const { message = 'no reason given', path = [] } = issues[0] ?? {}
     const pointer = path.map((step) => stepTo(typeof step === 'object' ? step.key : step)).join('')
-    return `${fieldAt(pointer)} is refused: ${message}`
+    return { fault: `${fieldAt(pointer)} is refused: ${message}`, issues: () => issues }
   } catch (error) {
-    return `a check of the schema has thrown: ${messageOf(error)}`
+    return { fault: `a check of the schema has thrown: ${messageOf(error)}`, issues: () => [] }
   }
 }
 

@@ -6,9 +6,10 @@ export class BatchError extends SkerryError {
   /** The index in the batch of the write that failed, from 0. */
   readonly item: number
 
-  constructor(item: number, { code, status, message }: SkerryError, cause: unknown) {
+  constructor(item: number, { code, status, message, issues }: SkerryError, cause: unknown) {
     super(code, status, `write ${item} of the batch: ${message}`, cause)
     this.item = item
+    if (issues) Object.assign(this, { issues })
   }
 }
 

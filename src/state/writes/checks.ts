@@ -17,6 +17,9 @@ export const FROM_OUTBOX = Symbol('fromOutbox')
 /** Set for a recovered version that has passed the write filter before. The filter can refuse it, but not change it. */
 export const RECOVERED = Symbol('recovered')
 
+/** Set for a restore or an undo. Its caller has not sent the data, and may not see all of it. */
+export const FROM_HISTORY = Symbol('fromHistory')
+
 /** Set for a write that may store the call of an action: one that runs it, or recovers it. */
 export const STORES_CALL = Symbol('storesCall')
 
@@ -28,6 +31,7 @@ export interface Recovery {
 export interface Checked {
   readonly [RECOVERED]?: Recovery | undefined
   readonly [FROM_OUTBOX]?: boolean
+  readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [DOUBT]?: Doubt | undefined
   readonly [CHECKS_PATCH]?: boolean

@@ -91,11 +91,12 @@ export function resultsJson(
     if (result === 'partly') return { outcome: 'written', partly: true }
     if (result === 'partly-known') return { outcome: 'known', partly: true }
     if (!(result instanceof SkerryError)) return { outcome: result }
-    const { code, status, message } = result
+    const { code, status, message, issues } = result
     const error = {
       code,
       status,
       message,
+      issues,
       ...(result instanceof BatchError && { item: result.item }),
     }
     return { error, ...(result instanceof WaitingError && result.parts) }

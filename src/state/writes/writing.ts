@@ -25,6 +25,7 @@ import type { Uniqueness } from '../indexes.ts'
 import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
+import { type PartialView, withIssues } from '../rules/violation.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
   amountsIn,
@@ -43,6 +44,7 @@ import {
   CHECKS_PATCH,
   checkWriteOptions,
   DOUBT,
+  FROM_HISTORY,
   FROM_OUTBOX,
   RECOVERED,
   type Recovery,
@@ -264,6 +266,7 @@ export class Planner {
     const decide: Decide = (stored, isDamaged) => {
       this.#assertCondition(request, stored, isDamaged)
       const admitted = this.#admitted(path, data, by, {
+        request,
         before: stored,
         recovery: request[RECOVERED],
       })
@@ -281,13 +284,14 @@ export class Planner {
     if (key !== undefined) {
       const index = this.#options.env.hash(JSON.stringify([authorName(by), key]) + data)
       const path = glob.slice(0, -1) + index.slice(0, INDEX_LENGTH)
-      const decide: Decide = (stored) => (stored ? undefined : this.#admitted(path, data, by))
+      const decide: Decide = (stored) =>
+        stored ? undefined : this.#admitted(path, data, by, { request })
       return { path, decide, by, caller, isKeyedPath: true }
     }
     let path = glob
     return {
       path: (timestamp) => (path = this.#pushed(glob, timestamp)),
-      decide: () => this.#admitted(path, data, by),
+      decide: () => this.#admitted(path, data, by, { request }),
       by,
       caller,
     }
@@ -310,7 +314,11 @@ export class Planner {
       const fields = edit.check(stored, patched)
       const metadata = (stored.members?.length ?? 0) / METADATA_BYTES
       count?.(Math.max(patched.length, stored.data!.length, metadata), fields, read)
-      return this.#admitted(path, patched, request.by, { before: stored, edit: edit.of(stored) })
+      return this.#admitted(path, patched, request.by, {
+        request,
+        before: stored,
+        edit: edit.of(stored),
+      })
     }
     const idempotencyKey = request.form === 'add' ? request.idempotencyKey : undefined
     const isFiltered = idempotencyKey !== undefined && this.#options.rules.judgesWrites(path)
@@ -504,18 +512,25 @@ export class Planner {
     data: string,
     by: Writer | undefined,
     {
+      request,
       before,
       edit,
       recovery,
     }: {
+      request?: DataRequest
       before?: Entry | undefined
       edit?: Edit | undefined
       recovery?: Recovery | undefined
     } = {},
   ): string {
     const { store, rules } = this.#options
-    const through = (filter: (text: string) => string): string =>
-      store.migrator?.admit(path, data, { before, edit }, filter) ?? filter(data)
+    const through = (filter: (text: string) => string): string => {
+      try {
+        return store.migrator?.admit(path, data, { before, edit }, filter) ?? filter(data)
+      } catch (error) {
+        throw request ? withIssues(error, () => this.#viewOf(request, path, data, before)) : error
+      }
+    }
     const admitted = through((text) => (recovery ? text : rules.write(path, text, by, before)))
     if (recovery) {
       const filtered = through((text) => rules.checkRecovered(path, text, by, before))
@@ -524,6 +539,29 @@ export class Planner {
     this.#assertSize(admitted)
     this.#options.uniqueness?.claim(path, admitted)
     return admitted
+  }
+
+  /** Returns what the caller of a refused write knows of its data; undefined if it may see the whole entry. */
+  #viewOf(
+    request: DataRequest,
+    path: string,
+    unfiltered: string,
+    stored: Entry | undefined,
+  ): PartialView | undefined {
+    const { rules } = this.#options
+    const isReadable = mayRead(request.by, path, stored) && rules.isOpen(path, 'read')
+    if (isReadable && !rules.mayApply(['read', 'readList'], path)) return undefined
+    if (request[FROM_HISTORY]) return { unfiltered, known: undefined }
+    if (request.op !== 'patch') return { unfiltered, known: request.data }
+    const shown = isReadable ? this.#shown(stored!) : undefined
+    try {
+      const known = this.#patched(shown?.data ?? '{}', request, () => undefined)
+      return { unfiltered, known, patched: stored!.data! }
+    } catch (error) {
+      // The patch fits only because of hidden data.
+      if (error instanceof SkerryError) return { unfiltered, known: undefined }
+      throw error
+    }
   }
 
   /** Validates a write's path, and the size and encoding of its data. The caller checks the JSON syntax. */

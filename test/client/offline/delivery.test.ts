@@ -214,7 +214,10 @@ describe('a delivery', () => {
     expect([landed[0]?.data, env.timers]).toEqual([data, 0])
   })
 
-  test.each([WRITTEN, refusal('PATH_INVALID')])(
+  const issues = [{ path: ['lines', 0], message: 'no' }]
+  const violated = { error: { ...refusal('SCHEMA_VIOLATED').error, issues } }
+
+  test.each([WRITTEN, refusal('PATH_INVALID'), violated])(
     'by another tab gives the waiting writer its outcome %j',
     async (answer) => {
       const { outbox, storage, pass } = await outboxOf(() => new Promise(vi.fn()))
