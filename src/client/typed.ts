@@ -5,13 +5,13 @@ import type {
   DataAt,
   Glob,
   HeldAt,
-  IsStrict,
   KeyOf,
   Known,
   Patch,
   PathsOf,
   PathTo,
   PlainWrite,
+  strict,
 } from '../core/typed.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
@@ -28,7 +28,7 @@ export interface TypedEntry<T> extends Entry<T> {
 }
 
 /** Yields `T` if `P` is the path of an entry, and the schema `S` is not strict. */
-type IfLenient<S, P, T> = string extends P ? (IsStrict<S> extends true ? never : T) : never
+type IfLenient<S, P, T> = string extends P ? (typeof strict extends keyof S ? never : T) : never
 
 /** Yields `D` if the compiler knows nothing of such a value, or nothing of its fields. */
 type Untyped<D> = unknown extends D

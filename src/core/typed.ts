@@ -37,7 +37,7 @@ export type HeldAt<P> = typeof holds extends keyof P
     : unknown
   : unknown
 
-declare const strict: unique symbol
+export declare const strict: unique symbol
 
 /**
  * Turns on three more checks for the paths `S`. A glob in `keep` must be among them. Through the `path` of an entry, a
@@ -45,8 +45,6 @@ declare const strict: unique symbol
  * @example const client = connect<Strict<{ 'sales/*': Sale }>>(url)
  */
 export type Strict<S> = S & { readonly [strict]: never }
-
-export type IsStrict<S> = typeof strict extends keyof S ? true : false
 
 /** The paths and globs of the schema `S`. */
 export type KeyOf<S> = Exclude<keyof S, typeof strict>
