@@ -1,27 +1,11 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { pathJson } from '../../core/path.ts'
+import type { Message } from '../../core/receiver.ts'
 import type { TextChange } from '../../state/feed/feed.ts'
-
-export interface Message {
-  /** Depends only on path and version, so a retry, another server and a restored node repeat it. */
-  readonly id: string
-  readonly body: string
-}
 
 /** Resolves once the receiver has acknowledged the message. */
 export type Send = (message: Message, signal: AbortSignal) => Promise<void>
-
-/** A response with another status than 2xx. */
-export class ResponseError extends Error {
-  readonly retryAfterMs: number | undefined
-
-  constructor(status: number, retryAfterMs?: number, responder = 'the receiver') {
-    const isRedirect = status >= 300 && status < 400
-    super(`${responder} answers ${status}${isRedirect ? ', and redirects are not followed' : ''}`)
-    this.retryAfterMs = retryAfterMs
-  }
-}
 
 /** Formats a change as Standard Webhooks recommends. Its data is not parsed, which would round large numbers. */
 export function messageFor({ entry, isDeferred }: TextChange, id: string): Message {

@@ -6,6 +6,7 @@ import { retiredFieldIn } from '../../core/merge/merge.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { Hints } from '../../core/query/hints.ts'
 import type { Query } from '../../core/query/query.ts'
+import { askedPauseMs } from '../../core/receiver.ts'
 import { reasonOf } from '../../core/reason.ts'
 import { serial } from '../../core/serial.ts'
 import { sleep } from '../../core/sleep.ts'
@@ -13,13 +14,12 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import type { ChangeFeed, PageRequest, TextChange } from '../../state/feed/feed.ts'
 import type { IdOf, MessageIds } from './ids.ts'
 import type { WebhookMemory } from './memory.ts'
-import { messageFor, ResponseError, type Send, writtenMs } from './message.ts'
+import { messageFor, type Send, writtenMs } from './message.ts'
 import type { Position, StoredPosition } from './position.ts'
 import type { Backlog, WebhookStatus } from './status.ts'
 
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 60_000
-const MAX_RETRY_AFTER_MS = 3_600_000
 
 /** The time after which the position is saved and the feed is read again. It bounds what a crash repeats. */
 const BATCH_MS = 1000
@@ -347,7 +347,5 @@ function pendingOf({ entry, cursor }: TextChange): Pending {
 }
 
 function retryDelayMs(error: unknown, retries: number): number {
-  const askedMs = error instanceof ResponseError ? error.retryAfterMs : undefined
-  if (askedMs === undefined) return backoffSpanMs(retries, FIRST_RETRY_MS, MAX_RETRY_MS)
-  return Math.min(MAX_RETRY_AFTER_MS, Math.max(FIRST_RETRY_MS, askedMs))
+  return askedPauseMs(error) ?? backoffSpanMs(retries, FIRST_RETRY_MS, MAX_RETRY_MS)
 }

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/core/sleep.ts'
-import { ResponseError } from '../../../src/features/webhooks/message.ts'
+import { ResponseError } from '../../../src/core/receiver.ts'
 import { undelivered } from '../../../src/features/webhooks/status.ts'
 import { SimulatedNode } from './simulated.ts'
 

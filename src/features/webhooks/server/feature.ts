@@ -5,13 +5,13 @@ import { Query } from '../../../core/query/query.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { invalid } from '../../../server/options/kinds.ts'
+import { Receiver } from '../../../server/receivers/receiver.ts'
 import type { ChangeFeed } from '../../../state/feed/feed.ts'
 import { MessageIds } from '../ids.ts'
 import { WebhookMemory } from '../memory.ts'
 import { StoredPosition } from '../position.ts'
 import { findingsOf, undelivered, type WebhookStatus } from '../status.ts'
 import { Webhook } from '../webhook.ts'
-import { Receiver } from './receiver.ts'
 import { operations, webhookRoutes } from './routes.ts'
 import type { WebhookOptions } from './table.ts'
 
@@ -66,7 +66,7 @@ function partsOf(name: string, hook: WebhookOptions, { store, options, env }: No
   } catch (error) {
     invalid(`webhooks.${name}.path`, path, messageOf(error))
   }
-  const { send, url } = new Receiver(name, hook, env)
+  const { send, url } = new Receiver(`webhooks.${name}`, hook, env)
   return {
     ...{ name, path, from, env, send, host: url.host },
     query: new Query({ where }, (field, value, why) =>

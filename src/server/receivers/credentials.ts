@@ -1,5 +1,5 @@
 // Errors name a line by its number, since its text is secret.
-import { readSecretFile } from '../../../server/access/secret-file.ts'
+import { readSecretFile } from '../access/secret-file.ts'
 
 /** The least that Standard Webhooks allows. */
 const MIN_SECRET_BYTES = 24

@@ -1,15 +1,20 @@
 import { createHmac } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
-import { type Env, NS_PER_MS } from '../../../core/env.ts'
-import { messageOf, skerryError } from '../../../core/errors.ts'
-import { reasonOf } from '../../../core/reason.ts'
-import { send, textWithin } from '../../../runtime/http.ts'
-import { proxyHost, proxyRemark } from '../../../runtime/proxy.ts'
-import { VERSION } from '../../../server/version.ts'
-import { type Message, ResponseError } from '../message.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { reasonOf } from '../../core/reason.ts'
+import { type Message, ResponseError } from '../../core/receiver.ts'
+import { send, textWithin } from '../../runtime/http.ts'
+import { proxyHost, proxyRemark } from '../../runtime/proxy.ts'
+import { VERSION } from '../version.ts'
 import { readHeaders, readSecrets } from './credentials.ts'
-import type { WebhookOptions } from './table.ts'
+
+export interface ReceiverOptions {
+  readonly url: string
+  readonly secretFile: string
+  readonly headersFile?: string | undefined
+}
 
 const TIMEOUT_MS = 30_000
 
@@ -20,15 +25,18 @@ const MIN_BYTES_PER_MS = 4
 const MAX_RESPONSE_BYTES = 4096
 const MAX_RESPONSE_MS = 1000
 
-/** The HTTP endpoint of a webhook. Its errors never show the URL's path, a header or a secret. */
+/** The HTTP endpoint of a webhook or a consumer. Its errors never show the URL's path, a header or a secret. */
 export class Receiver {
   readonly url: URL
   readonly #name: string
-  readonly #options: WebhookOptions
+  readonly #options: ReceiverOptions
   readonly #env: Env
 
-  /** @throws SKERRY_OPTION_INVALID */
-  constructor(name: string, options: WebhookOptions, env: Env) {
+  /**
+   * @param name the option that `options` come from, such as `webhooks.books`
+   * @throws SKERRY_OPTION_INVALID
+   */
+  constructor(name: string, options: ReceiverOptions, env: Env) {
     this.#name = name
     this.#options = options
     this.#env = env
@@ -103,14 +111,14 @@ export class Receiver {
     return Number(this.#env.now() / NS_PER_MS)
   }
 
-  #read<Field extends keyof WebhookOptions, T>(
+  #read<Field extends keyof ReceiverOptions, T>(
     field: Field,
-    read: (value: WebhookOptions[Field]) => T,
+    read: (value: ReceiverOptions[Field]) => T,
   ): T {
     try {
       return read(this.#options[field])
     } catch (error) {
-      const option = `webhooks.${this.#name}.${field}`
+      const option = `${this.#name}.${field}`
       throw skerryError('OPTION_INVALID', option, 'used', messageOf(error))
     }
   }
