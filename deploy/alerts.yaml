@@ -192,15 +192,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The consumer {{ $labels.consumer }} is {{ $value | humanizeDuration }} behind.'
-          description: '`skerry status` shows whether it runs. If it is no longer needed, call `events.forgetConsumer`.'
+          description: '`skerry status` shows whether it runs. If it is no longer needed, run `skerry events forget`.'
 
       - alert: SkerryDeadLetters
         expr: skerry_findings{from="", kind="dead-letters"}
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.instance }} knows of events that a consumer has set aside as dead letters within a day.'
-          description: '`skerry status --check` names the consumer and its last dead letter. Replay the good ones.'
+          summary: '{{ $labels.instance }} knows of events that a consumer has set aside as dead letters.'
+          description: '`skerry status --check` names the consumer, and the command that shows them. Replay the good ones.'
 
       - alert: SkerryErrors
         expr: |

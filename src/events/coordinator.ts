@@ -16,7 +16,10 @@ import {
 } from './consumers/options.ts'
 import type { Consumer } from './consumers/consumer.ts'
 import { Consumers } from './consumers/consumers.ts'
+import type { DeadLetterQueue } from './consumers/dead-letter-queue.ts'
 import type { LinkedDatabase } from './consumers/progress-copy.ts'
+import { latestRuns } from './consumers/runs.ts'
+import type { UrlOptions } from './consumers/url-consumer.ts'
 import { Nodes } from './reading/nodes.ts'
 import type { Poll } from './reading/walk.ts'
 import { keyBound } from './log/bounds.ts'
@@ -74,6 +77,7 @@ const CONSUME_OPTIONS = [
   'worker',
   'by',
   'deadLetter',
+  'keepDeadLetters',
   'maxAttempts',
 ] satisfies (keyof ConsumeOptions)[]
 const REPAIR_OPTIONS = ['from', 'to', 'full', 'onProgress'] satisfies (keyof RepairOptions)[]
@@ -131,7 +135,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const [store, peers] = [this.#store, this.#peers]
     peers.setLeaving(id, store?.isLeaving === true)
     const heard = (id: string, page: ReplicaPage) => {
-      this.#conditions.note(id, page)
+      // A member on 0.7.0 lists notes and runs as stopped consumers.
+      const stoppedConsumers = latestRuns(page.stoppedConsumers ?? [])
+      this.#conditions.note(id, { ...page, stoppedConsumers })
       this.#consumers.notePeer(id, page.consumers ?? [])
     }
     const nodes =
@@ -184,6 +190,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       database,
       peers,
       scan: (range, poll, rows) => this.#scan(range, poll, rows),
+      getText: (key) => this.getText(key),
       newSearch: () => searchByDigests({ options: this.#options, nodes: nodes!, peers }),
       closedUpTo: () =>
         isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
@@ -447,6 +454,22 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const consumer = this.#consumers.begin(name, handler, resolved)
     if (resolved.worker) this.emit('consumerShared', name)
     return consumer
+  }
+
+  /** Starts one of the consumers of a node's option `consumers`. Not a public API. */
+  consumeByUrl(name: string, options: UrlOptions): void {
+    this.#consumers.beginWithUrl(name, options)
+    if (options.worker) this.emit('consumerShared', name)
+  }
+
+  /** Serves `skerry events reset`. Not a public API. */
+  resetUrlConsumer(name: string, from: unknown): Promise<{ run: number; from: string }> {
+    return this.#consumers.withUrl(name).reset(from)
+  }
+
+  /** Serves the commands for dead letters. Not a public API. */
+  deadLetterQueue(name: string): DeadLetterQueue {
+    return this.#consumers.deadLettersOf(name)
   }
 
   /** Serves a call that a peer has sent by its transport's `progress`. */

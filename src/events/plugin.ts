@@ -1,20 +1,26 @@
 import { nothingToReport } from '../core/fleet/findings.ts'
 import { skerryError } from '../core/errors.ts'
+import { isRecord } from '../core/value.ts'
 import type { Plugin } from '../server/feature.ts'
 import type { Coordinator } from './coordinator.ts'
-import { eventOptions } from './server/table.ts'
+import { eventOptions, type UrlConsumerOptions } from './server/table.ts'
 import type { CoordinatorStatus } from './status.ts'
 
 export type { ServerEventsOptions } from './server/options.ts'
+export type { UrlConsumerOptions } from './server/table.ts'
 
 export const events: Plugin = {
-  fromCommand: (given) =>
-    given.events ? { ...given, cluster: { advertise: given.advertise, ...given.cluster } } : given,
+  fromCommand(given) {
+    if (!given.events && !hasConsumers(given)) return given
+    return { ...withSharing(given), cluster: { advertise: given.advertise, ...given.cluster } }
+  },
   options: eventOptions,
   adjust(all) {
-    if (all.events === undefined) return all
-    const privatePaths = [...all.privatePaths, all.events.exportDirectory]
-    return { ...all, cluster: all.cluster ?? {}, privatePaths }
+    if (all.events === undefined && !hasConsumers(all)) return all
+    const { events = {}, cluster = {} } = all
+    const files = Object.values(all.consumers).flatMap((one) => [one.secretFile, one.headersFile])
+    const privatePaths = [...all.privatePaths, events.exportDirectory, ...files]
+    return { ...withSharing(all), events, cluster, privatePaths }
   },
   async open(context) {
     const given = context.options.events
@@ -28,6 +34,26 @@ export const events: Plugin = {
     const { KnownMembers } = await import('./server/known-members.ts')
     await new KnownMembers(hints).setRefilling(true)
   },
+}
+
+interface Sharing {
+  readonly cluster?: object | undefined
+  readonly consumers?: Readonly<Record<string, UrlConsumerOptions>> | undefined
+}
+
+function hasConsumers({ consumers }: Sharing): boolean {
+  return isRecord(consumers) && Object.keys(consumers).length > 0
+}
+
+/** Fills in each consumer's `shared`, before the node gets a cluster of its own. The options may be unchecked yet. */
+function withSharing<T extends Sharing>(options: T): T {
+  if (!hasConsumers(options)) return options
+  const hasCluster = options.cluster !== undefined
+  const consumers = Object.entries(options.consumers!).map(([name, one]) => [
+    name,
+    isRecord(one) ? { ...one, shared: one.shared ?? hasCluster } : one,
+  ])
+  return { ...options, consumers: Object.fromEntries(consumers) as Sharing['consumers'] }
 }
 
 const withoutEvents = {

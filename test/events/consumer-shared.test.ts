@@ -45,7 +45,9 @@ test('a rolling deploy keeps the progress of an unshared consumer, and waits for
     return shared.status().shared?.blocked
   }
   const keys: string[] = []
-  expect(await blockedAfterPuts()).toBe("a1 runs it without the option 'worker'")
+  expect(await blockedAfterPuts()).toBe(
+    "a1 runs it without the option 'worker', or with 'shared: false'",
+  )
   await env.pass(old.close())
   site.away.add('a1')
   expect(await blockedAfterPuts()).toContain('needs the progress on a1')

@@ -5,13 +5,21 @@ import { FILE, FLEET_GUIDES, follow, GUIDES } from './guide.ts'
 
 const TIMEOUT = { timeout: 120_000 }
 const FEED_GUIDE = 'docs/guides/feed.md'
+const RECEIVER_GUIDE = 'docs/guides/receiver.md'
 /** `tools.long.test.ts` follows these. */
 const WITH_TOOLS = ['docs/guides/express.md', 'docs/guides/python.md']
 /** No test follows these, since they install a framework from the registry, which tests may not call. */
 const WITH_FRAMEWORKS = ['docs/guides/vite.md', 'docs/guides/nextjs.md', 'docs/guides/expo.md']
 /** `test/starters` runs their projects. */
 const STARTERS = ['docs/guides/chat.md', 'docs/guides/till.md']
-const OTHERS = [...FLEET_GUIDES, ...WITH_TOOLS, ...WITH_FRAMEWORKS, FEED_GUIDE, ...STARTERS]
+const OTHERS = [
+  ...FLEET_GUIDES,
+  ...WITH_TOOLS,
+  ...WITH_FRAMEWORKS,
+  FEED_GUIDE,
+  RECEIVER_GUIDE,
+  ...STARTERS,
+]
 const guides = GUIDES.filter((path) => !OTHERS.includes(path))
 const whyNoPython = whyMissing('python3')
 
@@ -48,6 +56,11 @@ test(
 )
 
 test.each(guides)('%s does what it says', TIMEOUT, (path) => follow(path))
+
+test(`${RECEIVER_GUIDE} does what it says`, TIMEOUT, async (context) => {
+  if (whyNoPython) context.skip(whyNoPython)
+  await follow(RECEIVER_GUIDE)
+})
 
 test(
   `${FEED_GUIDE} does what it says, and its script starts over at another node`,

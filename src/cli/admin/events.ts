@@ -8,6 +8,7 @@ import { fileFailure } from '../file.ts'
 import { count, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { follow, linesOf, liveLines } from '../cluster/lines.ts'
+import { addConsumers } from './consumers.ts'
 import { table } from '../table.ts'
 import { stdinText } from '../text.ts'
 import { END_HEADER, MEMBERS_HEADER } from '../../core/headers.ts'
@@ -60,6 +61,7 @@ export function addEvents(program: Command): void {
   add('under-replicated', 'list the events that lack replicas, and why').action(
     (flags: EventFlags) => follow((signal) => lines(flags, '/under-replicated', signal)),
   )
+  addConsumers(add)
 }
 
 interface PutFlags extends EventFlags {

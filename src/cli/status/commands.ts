@@ -88,7 +88,9 @@ function statusLines(status: NodeStatus): string[] {
       ...consumerRows(id, status.events).map((one) => {
         const share = one.share === undefined ? '' : `, share ${one.share}`
         const dead = one.deadLetters === undefined ? '' : `, ${one.deadLetters}`
-        return ['consumer', `${one.name} on ${one.node}: ${one.state}${share}, ${one.lag}${dead}`]
+        const failure = one.lastFailure === undefined ? '' : `, last failure ${one.lastFailure}`
+        const facts = `${one.state}${share}, ${one.lag}${dead}${failure}`
+        return ['consumer', `${one.name} on ${one.node}: ${facts}`]
       }),
       ...decisionRows(sync),
       ...conflictRows('overruled', status.overruled),

@@ -115,6 +115,26 @@ export const eventErrors = {
     message: (name: string, why: string) =>
       `the shared consumer '${excerpt(name)}' is not forgotten: ${why}. Close it on all members, and repeat the call while all are up`,
   },
+  EVENTS_CONSUMER_UNKNOWN: {
+    status: 404,
+    message: (name: string, trait: string) =>
+      `this node runs no consumer '${excerpt(name)}' that ${trait}; 'skerry events consumers' lists the members that run each`,
+  },
+  EVENTS_DEAD_LETTER_UNKNOWN: {
+    status: 404,
+    message: (name: string, key: string) =>
+      `'${excerpt(key)}' is no open dead letter of '${excerpt(name)}'; it may be replayed or discarded already`,
+  },
+  EVENTS_DEAD_LETTERS_FULL: {
+    status: 503,
+    message: (name: string, most: number) =>
+      `the consumer '${excerpt(name)}' waits, since it has ${most} open dead letters; replay or discard them`,
+  },
+  EVENTS_REPLAY_INCOMPLETE: {
+    status: 502,
+    message: (left: number) =>
+      `dead letters that stay open: ${left}; fix the cause and replay them again, or discard them`,
+  },
   EVENTS_NO_TRANSPORT: {
     status: 500,
     message: () => "nobody carries replicas to peers: listen to '_put', or hand in a transport",

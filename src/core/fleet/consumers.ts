@@ -6,6 +6,8 @@ interface ConsumerLag {
   readonly stuck?: object
   readonly stalled?: object
   readonly deadLetters?: number
+  readonly openDeadLetters?: number
+  readonly lastFailure?: { readonly why: string; readonly agoMs: number }
   readonly shared?: { readonly share: number; readonly blocked?: string }
 }
 
@@ -24,6 +26,7 @@ type ConsumerRow = Readonly<Record<'name' | 'node' | 'state' | 'lag', string>> &
   readonly share?: string
   /** Absent if there are none. */
   readonly deadLetters?: string
+  readonly lastFailure?: string
 }
 
 /** Describes the consumers that the node `id` knows of, for `skerry status` and the dashboard. */
@@ -49,10 +52,10 @@ function stateOf({ stuck, stalled, shared }: ConsumerLag): string {
   return stuck ? 'stuck' : 'running'
 }
 
-function rowOf(
-  { name, node, lagMs, shared, deadLetters = 0 }: Located,
-  state: string,
-): ConsumerRow {
+function rowOf(consumer: Located, state: string): ConsumerRow {
+  const { name, node, lagMs, shared, openDeadLetters, lastFailure } = consumer
+  const deadLetters = openDeadLetters ?? consumer.deadLetters ?? 0
+  const noun = openDeadLetters === undefined ? 'dead letter' : 'open dead letter'
   const lag = lagMs < 1000 ? 'no lag' : `${spanOf(lagMs)} behind`
   return {
     name,
@@ -60,6 +63,7 @@ function rowOf(
     state,
     lag,
     ...(shared && { share: `${Math.round(100 * shared.share)}%` }),
-    ...(deadLetters > 0 && { deadLetters: counted(deadLetters, 'dead letter') }),
+    ...(deadLetters > 0 && { deadLetters: counted(deadLetters, noun) }),
+    ...(lastFailure && { lastFailure: `${spanOf(lastFailure.agoMs)} ago: ${lastFailure.why}` }),
   }
 }

@@ -6,18 +6,18 @@ import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { PlacedPeer } from '../peers/peers.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
 import type { Poll } from '../reading/walk.ts'
-import { DeadLetters } from './dead-letters.ts'
+import { type DeadLetterHost, DeadLetters } from './dead-letters.ts'
 import type { Batch, Delivery, Pages } from './delivery.ts'
-import { Dispatcher } from './dispatcher.ts'
+import { Dispatcher, type DispatchOptions, type TextHandler } from './dispatcher.ts'
 import type { ChangeSearch, ConsumerHost } from './host.ts'
-import type { BatchHandler, ConsumeOptions } from './options.ts'
+import type { ConsumeOptions } from './options.ts'
 import type { Progress } from './progress.ts'
 import { lower } from './share.ts'
 import { Stall } from './stall.ts'
 import type { ConsumerStop } from './stopping.ts'
 import type { UnreadEvents } from './unread.ts'
 
-export interface ConsumerParts extends ConsumerHost {
+export interface ConsumerParts extends ConsumerHost, Pick<DeadLetterHost, 'queue'> {
   readonly unread: UnreadEvents
   readonly stop: ConsumerStop
   readonly delivery: Delivery
@@ -78,7 +78,7 @@ export class Consumer {
   #behindSinceMs: number | undefined
 
   /** Starts consuming events. */
-  constructor(host: ConsumerParts, name: string, handler: BatchHandler, options: ConsumeOptions) {
+  constructor(host: ConsumerParts, name: string, handler: TextHandler, options: DispatchOptions) {
     this.name = name
     this.#host = host
     this.#options = options

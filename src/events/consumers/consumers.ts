@@ -5,8 +5,11 @@ import { under } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
 import { Consumer } from './consumer.ts'
-import type { Delivery } from './delivery.ts'
+import { DeadLetterQueue } from './dead-letter-queue.ts'
+import type { ClaimedText, Delivery } from './delivery.ts'
+import { type DispatchOptions, parsed, type TextHandler } from './dispatcher.ts'
 import type { ConsumerHost } from './host.ts'
+import { localNoteStore, Notes } from './notes.ts'
 import {
   BATCH_SIZE,
   type BatchHandler,
@@ -16,6 +19,7 @@ import {
 import { PlainDelivery, type PlainParts } from './plain-delivery.ts'
 import { ProgressCopies } from './progress-copies.ts'
 import { Progress } from './progress.ts'
+import { FIRST_RUN, notesName, parseName, type RunId, runName } from './runs.ts'
 import { Share } from './share.ts'
 import { SharedDelivery, type SharedParts } from './shared-delivery.ts'
 import { StoppedConsumers } from './stopped.ts'
@@ -27,25 +31,33 @@ import {
   progressKeys,
   UnreadEvents,
 } from './unread.ts'
+import { UrlConsumer, type UrlHost, type UrlOptions } from './url-consumer.ts'
 
-/** The consumers of one node: starts and stops them, answers other members about them, and deletes their progress. */
+/**
+ * The consumers of one node: starts and stops them, answers other members about them, and deletes their progress.
+ * A `stored` name is that of one progress: of a run of the consumer, or of its notes.
+ */
 export class Consumers {
   readonly stopped: StoppedConsumers
   readonly #host: ConsumerHost
+  /** By stored name. */
   readonly #running = new Map<string, Consumer>()
+  readonly #withUrl = new Map<string, UrlConsumer>()
+  readonly #queues = new Map<string, DeadLetterQueue>()
   readonly #stops = new Map<Consumer, ConsumerStop>()
   #isShuttingDown = false
+  #beginsNoRuns = false
   readonly #unread = new Map<string, UnreadEvents>()
   readonly #forgetting = new Set<string>()
   readonly #copies: ProgressCopies
-  /** The names of the consumers that run without a worker. */
+  /** The stored names that are in use without a worker. */
   readonly #unshared = new Set<string>()
   /** For each running consumer, the peers that last said that they run one of its name. */
   readonly #duplicates = new Map<string, Set<string>>()
 
   constructor(host: ConsumerHost) {
     this.#host = host
-    const isInUse = (name: string) => this.#running.has(name) || this.#forgetting.has(name)
+    const isInUse = (stored: string) => this.#runs(stored) || this.#forgetting.has(stored)
     const [isShared, merge] = [this.#isShared.bind(this), this.#merge.bind(this)]
     this.stopped = new StoppedConsumers({ ...host, isShared, merge }, isInUse)
     this.#copies = new ProgressCopies({
@@ -64,31 +76,105 @@ export class Consumers {
     if (!Number.isInteger(batchSize) || batchSize < 1 || batchSize > MAX_BATCH_SIZE) {
       throw skerryError('OPTION_INVALID', 'batchSize', batchSize, `give 1 to ${MAX_BATCH_SIZE}`)
     }
-    const unread = this.#unreadOf(name, options.from)
+    const handle = (events: readonly ClaimedText[]) => handler(events.map(parsed))
+    // A program's own option of this name must not count.
+    const given = { ...options, batchSize, isOutage: undefined }
+    if (!options.keepDeadLetters) return this.#beginRun(name, FIRST_RUN, handle, given)
+    const notes = this.#openNotes(name, options.worker !== undefined)
+    const replay = (event: ClaimedText) => handle([event])
+    const queue = new DeadLetterQueue({ ...this.#host, notes, replay, isOutage: () => false }, name)
+    this.#queues.set(name, queue)
+    const deadLetter: DispatchOptions['deadLetter'] = async (event, error) => {
+      await queue.add(event.key, error)
+      await options.deadLetter?.(event, error)
+    }
+    const consumer = this.#beginRun(name, FIRST_RUN, queue.guard(handle), { ...given, deadLetter })
+    void consumer.ended.then(() => {
+      queue.close()
+      this.#queues.delete(name)
+      this.#unshared.delete(notesName(name))
+    })
+    return consumer
+  }
+
+  /**
+   * Starts a consumer that posts to a receiver. It runs until the node stops.
+   * @throws SKERRY_OPTION_INVALID if the name is already in use
+   */
+  beginWithUrl(name: string, options: UrlOptions): void {
+    this.#assertIdle(name)
+    const isShared = options.worker !== undefined
+    const host: UrlHost = {
+      ...this.#host,
+      notes: this.#openNotes(name, isShared),
+      begin: async (run, handler, given) => {
+        if (isShared) await this.#copies.inherit(runName(name, run))
+        return this.#beginsNoRuns ? undefined : this.#beginRun(name, run, handler, given)
+      },
+      forgetRunsBefore: async (run) => {
+        for (const stored of await this.#storedNamesOf(name))
+          if ((parseName(stored).run ?? run) < run) await this.#forget(stored, 'everywhere')
+      },
+    }
+    const consumer = new UrlConsumer(host, name, options)
+    this.#withUrl.set(name, consumer)
+    this.#queues.set(name, consumer.queue)
+  }
+
+  /** @throws SKERRY_EVENTS_CONSUMER_UNKNOWN */
+  withUrl(name: string): UrlConsumer {
+    const consumer = this.#withUrl.get(name)
+    if (!consumer) throw skerryError('EVENTS_CONSUMER_UNKNOWN', name, 'has a URL')
+    return consumer
+  }
+
+  /** @throws SKERRY_EVENTS_CONSUMER_UNKNOWN */
+  deadLettersOf(name: string): DeadLetterQueue {
+    const queue = this.#queues.get(name)
+    if (!queue) throw skerryError('EVENTS_CONSUMER_UNKNOWN', name, "has a URL or 'keepDeadLetters'")
+    return queue
+  }
+
+  #openNotes(name: string, isShared: boolean): Notes {
+    const stored = notesName(name)
+    if (isShared) return new Notes(name, this.#copies.open(stored))
+    this.#unshared.add(stored)
+    this.#copies.close(stored)
+    return new Notes(name, localNoteStore(this.#host.records, stored))
+  }
+
+  #beginRun(
+    name: string,
+    run: RunId,
+    handler: TextHandler,
+    options: ConsumeBatchesOptions & DispatchOptions,
+  ): Consumer {
+    const stored = runName(name, run)
+    const unread = this.#unreadOf(stored, options.from)
     const peers = new Set<string>()
     const alsoOn = () => [...peers].filter((peer) => this.#host.peers.get(peer)?.available).sort()
     const stop = new ConsumerStop(this.#host.env)
-    const { worker, by } = options
+    const { worker, by, batchSize = BATCH_SIZE } = options
     const delivery = worker
-      ? this.#sharedDelivery(name, { stop, batchSize, worker }, by)
-      : this.#plainDelivery(name, { unread, batchSize, signal: stop.controller.signal })
-    const host = { ...this.#host, unread, alsoOn, stop, delivery }
+      ? this.#sharedDelivery(stored, { stop, batchSize, worker }, by)
+      : this.#plainDelivery(stored, { unread, batchSize, signal: stop.controller.signal })
+    const host = { ...this.#host, unread, alsoOn, stop, delivery, queue: this.#queues.get(name) }
     const consumer = new Consumer(host, name, handler, options)
     this.#stops.set(consumer, stop)
-    this.#running.set(name, consumer)
-    this.stopped.delete(name)
+    this.#running.set(stored, consumer)
+    this.stopped.delete(stored)
     if (!worker) this.#duplicates.set(name, peers)
     void consumer.ended.then(() => {
-      this.#running.delete(name)
-      this.#unshared.delete(name)
-      this.stopped.add(name)
+      this.#running.delete(stored)
+      this.#unshared.delete(stored)
+      if (!this.#withUrl.has(name)) this.stopped.add(stored)
       this.#stops.delete(consumer)
       this.#duplicates.delete(name)
     })
     // Waits a turn, so that the caller can add listeners first.
     this.#host.runInBackground(async () => {
       await Promise.resolve()
-      await this.#notice(name)
+      await this.#notice(stored)
     })
     return consumer
   }
@@ -114,34 +200,66 @@ export class Consumers {
   }
 
   get status(): ConsumerStatus[] {
-    return [...this.#running.values()].map((consumer) => consumer.status())
+    const ofPrograms = [...this.#running.values()].filter(({ name }) => !this.#withUrl.has(name))
+    return [
+      ...ofPrograms.map((consumer) => consumer.status()),
+      ...Array.from(this.#withUrl.values(), (consumer) => consumer.status),
+    ]
   }
 
   async names(): Promise<string[]> {
-    const saved = await namesWithProgress(this.#host.records)
-    return [...new Set([...this.#running.keys(), ...saved])]
+    return [...new Set((await this.#storedNames()).map((stored) => parseName(stored).name))]
   }
 
   /** Lists the consumers whose progress would be lost with this node. */
   async unreplicatedNames(): Promise<string[]> {
-    const names = await this.names()
-    const areSafe = await Promise.all(names.map((name) => this.#copies.isReplicated(name)))
-    return names.filter((_, at) => !areSafe[at])
+    const names: string[] = []
+    for (const name of await this.names()) {
+      const stored = await this.#storedNamesOf(name)
+      // The notes come last, and before them the latest run.
+      const needed = stored.slice(stored.includes(notesName(name)) ? -2 : -1)
+      const areSafe = await Promise.all(needed.map((one) => this.#copies.isReplicated(one)))
+      if (areSafe.includes(false)) names.push(name)
+    }
+    return names
+  }
+
+  async #storedNames(): Promise<string[]> {
+    const saved = await namesWithProgress(this.#host.records)
+    return [...new Set([...this.#running.keys(), ...saved])]
+  }
+
+  /** Lists a consumer's runs on this node in order, and then its notes. */
+  async #storedNamesOf(name: string): Promise<string[]> {
+    const own = (await this.#storedNames()).filter((stored) => parseName(stored).name === name)
+    const runs = own.filter((stored) => stored !== notesName(name)).sort()
+    return runs.length < own.length ? [...runs, notesName(name)] : runs
   }
 
   /** Answers another member. The progress of an unshared consumer is neither changed while it runs, nor deleted. */
   async answer(call: ProgressCall): Promise<ProgressReply> {
     const { name } = call
     if (this.#unshared.has(name)) return { handled: [], runs: { isShared: false } }
-    if (call.forget || this.#forgetting.has(name)) this.#assertIdle(name)
+    if (call.forget || this.#forgetting.has(name)) this.#assertUnused(name)
     const hadCopy = this.#copies.has(name)
     if (call.forget) {
-      if (hadCopy) await this.forget(name, 'page')
+      if (hadCopy) await this.#forget(name, 'page')
       return { handled: [], copy: this.#copies.has(name) ? 'partial' : undefined }
     }
+    if (call.position && !hadCopy) await this.#copies.inherit(name)
     const reply = await this.#copies.answer(call)
     if (!hadCopy && this.#isShared(name) && !this.#running.has(name)) this.stopped.add(name)
+    if (call.add) this.#queueWithNotes(name)?.countSoon()
     return reply
+  }
+
+  #queueWithNotes(stored: string): DeadLetterQueue | undefined {
+    const { name, run } = parseName(stored)
+    return run === undefined ? this.#queues.get(name) : undefined
+  }
+
+  #runs(stored: string): boolean {
+    return this.#running.has(stored) || this.#withUrl.has(parseName(stored).name)
   }
 
   #isShared(name: string): boolean {
@@ -152,12 +270,21 @@ export class Consumers {
     if (this.#isShared(name)) await this.#copies.open(name).tryMerge(keys)
   }
 
+  /** Deletes the notes last, since without them a consumer would begin its first run again. */
+  async forget(name: string): Promise<boolean> {
+    this.#assertIdle(name)
+    let hadProgress = await this.#forget(name, 'everywhere')
+    for (const stored of await this.#storedNamesOf(name))
+      if (stored !== name && (await this.#forget(stored, 'everywhere'))) hadProgress = true
+    return hadProgress
+  }
+
   /**
    * Deletes this node's copy last, so that a failed call can be repeated.
    * @param scope `page` deletes one page of this node's handled keys, or else the rest of its copy
    */
-  async forget(name: string, scope: 'page' | 'everywhere' = 'everywhere'): Promise<boolean> {
-    this.#assertIdle(name)
+  async #forget(name: string, scope: 'page' | 'everywhere'): Promise<boolean> {
+    this.#assertUnused(name)
     const { records } = this.#host
     const { handled, ...single } = progressKeys(name)
     this.#forgetting.add(name)
@@ -185,8 +312,17 @@ export class Consumers {
   #assertIdle(name: string): void {
     const invalid = (why: string) => skerryError('OPTION_INVALID', 'name', name, why)
     if (typeof name !== 'string' || name === '') throw invalid('it tells consumers apart')
-    if (this.#running.has(name)) throw invalid('a consumer of this name runs already')
-    if (this.#forgetting.has(name)) throw invalid('its progress is being deleted')
+    if (this.#withUrl.has(name)) throw invalid("the option 'consumers' has one of this name")
+    this.#assertUnused(name)
+    this.#assertUnused(notesName(name))
+  }
+
+  #assertUnused(stored: string): void {
+    const invalid = (why: string) =>
+      skerryError('OPTION_INVALID', 'name', parseName(stored).name, why)
+    if (this.#running.has(stored) || this.#queueWithNotes(stored))
+      throw invalid('a consumer of this name runs already')
+    if (this.#forgetting.has(stored)) throw invalid('its progress is being deleted')
   }
 
   /**
@@ -227,7 +363,7 @@ export class Consumers {
   async #notice(name: string): Promise<void> {
     const unread = this.#unreadOf(name)
     const events = unread.notice(this.#host.start(), this.#host.env)
-    if (events > 0) this.#host.missed(name, events)
+    if (events > 0) this.#host.missed(parseName(name).name, events)
     await unread.save()
   }
 
@@ -240,8 +376,8 @@ export class Consumers {
   /** Stops all consumers. Resolves to the names of those that neither end in time nor await the shutdown. */
   async closeWithin(timeoutMs: number): Promise<string[]> {
     this.#isShuttingDown = true
-    this.stopped.close()
-    const overdue = new Set(this.#running.keys())
+    this.#stopTasks()
+    const overdue = new Set(Array.from(this.#running.values(), ({ name }) => name))
     const ends = [...this.#stops].map(async ([{ name, ended }, stop]) => {
       stop.controller.abort()
       await Promise.race([ended, stop.awaitsShutdown.promise])
@@ -259,8 +395,14 @@ export class Consumers {
     return checks.length === 0 ? shutdown : Promise.all(checks).then(() => shutdown)
   }
 
-  async close(): Promise<void> {
+  #stopTasks(): void {
+    this.#beginsNoRuns = true
     this.stopped.close()
+    for (const consumer of this.#withUrl.values()) consumer.stop()
+  }
+
+  async close(): Promise<void> {
+    this.#stopTasks()
     const ends = [...this.#stops].map(([consumer, stop]) => {
       stop.controller.abort()
       // A node closes the log next, so even a handler that awaits the shutdown must save its progress first.

@@ -4,10 +4,13 @@ import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { ConsumerHost } from './host.ts'
 import { progressKeys } from './unread.ts'
 
-export type DeadLetterHost = Pick<
+export interface DeadLetterHost extends Pick<
   ConsumerHost,
   'env' | 'records' | 'deadLettered' | 'runInBackground'
->
+> {
+  /** Present if the nodes keep the dead letters. The open ones are then the finding, and not the last one. */
+  readonly queue?: { readonly size: number } | undefined
+}
 
 export function lastDeadLetterOf(records: Records, name: string): ConsumerStatus['lastDeadLetter'] {
   const text = records.latest(progressKeys(name).deadLetter)
@@ -26,8 +29,10 @@ export class DeadLetters {
     this.#name = name
   }
 
-  get status(): Pick<ConsumerStatus, 'deadLetters' | 'lastDeadLetter'> {
+  get status(): Pick<ConsumerStatus, 'deadLetters' | 'lastDeadLetter' | 'openDeadLetters'> {
+    const { queue } = this.#host
     return {
+      ...(queue && { openDeadLetters: queue.size }),
       ...(this.#count > 0 && { deadLetters: this.#count }),
       ...(this.#last && { lastDeadLetter: this.#last }),
     }
@@ -38,12 +43,16 @@ export class DeadLetters {
   }
 
   add(key: string, error: unknown): void {
-    const { env, records } = this.#host
     this.#count++
+    if (!this.#host.queue) this.#saveLast(key)
+    this.#host.deadLettered(this.#name, key, error)
+  }
+
+  #saveLast(key: string): void {
+    const { env, records } = this.#host
     this.#last = { key, atMs: wallMs(env) }
     const change = { key: progressKeys(this.#name).deadLetter, value: JSON.stringify(this.#last) }
     // A failed write must not pass the event to `deadLetter` again.
     this.#host.runInBackground(() => records.write([change]))
-    this.#host.deadLettered(this.#name, key, error)
   }
 }

@@ -1,11 +1,20 @@
 import { backoffMs } from '../../core/backoff.ts'
+import { askedPauseMs } from '../../core/receiver.ts'
 import { sleep } from '../../core/sleep.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import type { Batch, ClaimedText, Delivery } from './delivery.ts'
 import type { ConsumerHost } from './host.ts'
-import type { BatchHandler, ConsumedEvent, ConsumeOptions } from './options.ts'
+import type { ConsumedEvent, ConsumeOptions } from './options.ts'
 import type { ConsumerStop } from './stopping.ts'
+
+/** Handles events that are not parsed yet. */
+export type TextHandler = (events: readonly ClaimedText[]) => unknown
+
+export interface DispatchOptions extends ConsumeOptions {
+  /** True for an error that the events have not caused. It neither halves a batch, nor counts as an attempt. */
+  readonly isOutage?: ((error: unknown) => boolean) | undefined
+}
 
 export interface DispatcherHost extends Pick<ConsumerHost, 'env' | 'failed' | 'stuck'> {
   readonly stop: ConsumerStop
@@ -32,12 +41,12 @@ const MAX_ATTEMPTS = 10
 export class Dispatcher {
   readonly #host: DispatcherHost
   readonly #name: string
-  readonly #handler: BatchHandler
-  readonly #options: ConsumeOptions
+  readonly #handler: TextHandler
+  readonly #options: DispatchOptions
   readonly #signal: AbortSignal
   #current: Handling | undefined
 
-  constructor(host: DispatcherHost, name: string, handler: BatchHandler, options: ConsumeOptions) {
+  constructor(host: DispatcherHost, name: string, handler: TextHandler, options: DispatchOptions) {
     this.#host = host
     this.#name = name
     this.#handler = handler
@@ -62,7 +71,7 @@ export class Dispatcher {
   /** Resolves once each event is handled or has passed to another member, or the consumer stops. */
   async dispatch({ events, next }: Batch): Promise<void> {
     const { env, stop, delivery } = this.#host
-    const { deadLetter, maxAttempts = MAX_ATTEMPTS } = this.#options
+    const { deadLetter, isOutage, maxAttempts = MAX_ATTEMPTS } = this.#options
     const keys = events.map(({ key }) => key)
     this.#host.began(keys[0]!)
     const current: Handling = (this.#current = { keys, sinceMs: env.monotonicMs(), failures: 0 })
@@ -81,11 +90,13 @@ export class Dispatcher {
       } catch (error) {
         if (stop.hasCaused(error)) break
         this.#host.failed(error)
+        if (isOutage?.(error)) attempts = Math.max(0, attempts - 1)
         const maySetAside = deadLetter && attempts > 0 && !isDelivered
         if (maySetAside && events.length > 1) return this.#dispatchHalves({ events, next })
         current.attemptsLeft = maySetAside ? Math.max(0, maxAttempts - attempts) : undefined
         if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.#name, keys[0]!, error)
-        await sleep(env, backoffMs(current.failures, env.random()), this.#signal)
+        const pauseMs = askedPauseMs(error) ?? backoffMs(current.failures, env.random())
+        await sleep(env, pauseMs, this.#signal)
       }
     }
     this.#current = undefined
@@ -101,11 +112,11 @@ export class Dispatcher {
   /** Calls the handler, and then `deadLetter` if a single event has failed its last attempt. */
   async #deliver(batch: readonly ClaimedText[], attempt: number): Promise<void> {
     const { stop, delivery } = this.#host
-    const { deadLetter, maxAttempts = MAX_ATTEMPTS } = this.#options
+    const { deadLetter, isOutage, maxAttempts = MAX_ATTEMPTS } = this.#options
     try {
-      const events = batch.map(parsed)
-      await stop.callHandler(() => this.#handler(events))
+      await stop.callHandler(() => this.#handler(batch))
     } catch (error) {
+      if (isOutage?.(error)) throw error
       const event = batch[0]!
       // A stop or a lost lease may be why the handler has failed.
       const isInterrupted = this.#signal.aborted || !delivery.owns(event)
@@ -116,7 +127,7 @@ export class Dispatcher {
   }
 }
 
-function parsed({ key, text, epoch }: ClaimedText): ConsumedEvent {
+export function parsed({ key, text, epoch }: ClaimedText): ConsumedEvent {
   const event = JSON.parse(text) as unknown
   return epoch === undefined ? { key, event } : { key, event, epoch }
 }

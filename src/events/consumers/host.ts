@@ -27,6 +27,7 @@ export interface ConsumerHost {
   readonly database?: LinkedDatabase | undefined
   /** @param pageRows the number of events to fetch at a time, if that is more than usual */
   scan(options: ScanOptions, poll?: Poll, pageRows?: number): AsyncIterable<readonly StoredText[]>
+  getText(key: string): Promise<string | undefined>
   newSearch(): ChangeSearch
   /** Returns the key below which the event log accepts no new events. */
   closedUpTo(): string

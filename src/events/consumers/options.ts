@@ -35,7 +35,12 @@ export interface ConsumeOptions {
    * handled, unless this throws too. Default: the event is retried forever.
    */
   readonly deadLetter?: ((event: ConsumedEvent, error: unknown) => unknown) | undefined
-  /** The number of attempts at a single event before it goes to `deadLetter`; default 10. */
+  /**
+   * True lets the nodes keep the keys of such events, with or without `deadLetter`. The commands `skerry events
+   * dead-letters`, `replay` and `discard` then work on them. Default false.
+   */
+  readonly keepDeadLetters?: boolean | undefined
+  /** The number of attempts at a single event before it becomes a dead letter; default 10. */
   readonly maxAttempts?: number | undefined
 }
 
@@ -57,6 +62,8 @@ export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt
   const worker =
     typeof options.worker?.countUnattendedKeys === 'function' ? options.worker : undefined
   const deadLetter = typeof options.deadLetter === 'function' ? options.deadLetter : undefined
+  const keepDeadLetters = options.keepDeadLetters === true
+  if (options.keepDeadLetters && !keepDeadLetters) doubt("'keepDeadLetters' is ignored; give true")
   if (worker !== options.worker)
     doubt("'worker' is ignored, so this node handles all events; give cluster.worker(id)")
   if (deadLetter !== options.deadLetter)
@@ -67,7 +74,7 @@ export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt
       throw skerryError('OPTION_INVALID', 'by', by, 'give the name of a field of the events')
   }
   if (maxAttempts !== undefined) {
-    if (!deadLetter)
+    if (!deadLetter && !keepDeadLetters)
       doubt("'maxAttempts' is ignored without 'deadLetter', so an event is retried forever")
     else if (!Number.isInteger(maxAttempts) || maxAttempts < 1)
       throw skerryError(
@@ -77,5 +84,5 @@ export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt
         'give a whole number from 1 on',
       )
   }
-  return { ...options, worker, deadLetter }
+  return { ...options, worker, deadLetter, keepDeadLetters }
 }

@@ -2,7 +2,8 @@ import { skerryError } from '../../core/errors.ts'
 import { listed } from '../../core/fleet/format.ts'
 import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
 import { askPeers, type CopyHost, ProgressCopy } from './progress-copy.ts'
-import { progressKeys } from './unread.ts'
+import { parseName } from './runs.ts'
+import { namesWithProgress, progressKeys } from './unread.ts'
 
 /** This member's copies of the progress of all shared consumers, whether it runs them or not. */
 export class ProgressCopies {
@@ -21,6 +22,22 @@ export class ProgressCopies {
     const copy = this.#open.get(name) ?? new ProgressCopy(this.#host, name)
     this.#open.set(name, copy)
     return copy
+  }
+
+  /**
+   * Counts this member's copy of a new run as full if that of an earlier run is. The disk is then older than the run,
+   * and has lost none of its keys. Otherwise a reset would stop the consumer until all members are up.
+   */
+  async inherit(stored: string): Promise<void> {
+    const { records } = this.#host
+    const { name, run } = parseName(stored)
+    if (run === undefined || stored === name || this.has(stored)) return
+    const hasFullCopy = [...(await namesWithProgress(records))].some((other) => {
+      const earlier = parseName(other)
+      const isEarlier = earlier.name === name && (earlier.run ?? run) < run
+      return isEarlier && records.get(progressKeys(other).copy) === 'full'
+    })
+    if (hasFullCopy) await this.open(stored).progress.setCopyState('full')
   }
 
   close(name: string): void {
@@ -51,7 +68,8 @@ export class ProgressCopies {
    * @throws SKERRY_EVENTS_CONSUMER_NOT_FORGOTTEN
    */
   async forgetOnPeers(name: string): Promise<boolean> {
-    const refusal = (why: string) => skerryError('EVENTS_CONSUMER_NOT_FORGOTTEN', name, why)
+    const refusal = (why: string) =>
+      skerryError('EVENTS_CONSUMER_NOT_FORGOTTEN', parseName(name).name, why)
     const { replies, silent } = await askPeers(this.#host, { name })
     if (!this.has(name) && replies.every(({ copy }) => copy === undefined)) return false
     const running = replies.filter(({ runs }) => runs?.isShared).map(({ peer }) => peer.id)

@@ -11,6 +11,7 @@ import {
 import { quorum } from '../placement/commit.ts'
 import { Progress } from './progress.ts'
 import { RecentKeys } from './recent-keys.ts'
+import { parseName } from './runs.ts'
 
 /** The entries of the node, which handlers read and write. */
 export interface LinkedDatabase {
@@ -163,6 +164,28 @@ export class ProgressCopy {
     return members
   }
 
+  /**
+   * Fetches the keys from `from` on, so that this copy lacks none that a majority has saved.
+   * @throws SKERRY_EVENTS_CONSUMER_BLOCKED
+   */
+  async pull(from: string): Promise<void> {
+    const { replies } = await this.merge([])
+    await Promise.all(replies.map(({ peer }) => this.#pullFrom(peer, from)))
+  }
+
+  async #pullFrom(peer: PlacedPeer, from: string): Promise<void> {
+    const { name, progress } = this
+    for (let listFrom = from; ;) {
+      const call = { name, listFrom, position: progress.saved }
+      const { handled, position } = await this.#host.callProgress(peer, call).catch(() => {
+        throw this.#blockOnSilent([peer.id])
+      })
+      await this.#take(handled, position)
+      if (handled.length < PAGE_KEYS) return
+      listFrom = `${handled.at(-1)} `
+    }
+  }
+
   /** Like {@link merge}, but makes do with the members that answer. The running consumers report those that don't. */
   async tryMerge(keys: readonly string[]): Promise<void> {
     try {
@@ -207,7 +230,7 @@ export class ProgressCopy {
         // That member's progress reaches no other, so it must be copied again once it has stopped.
         this.#cursors.clear()
         await this.#writable.setCopyState('partial')
-        throw this.#block(`${peer.id} runs it without the option 'worker'`)
+        throw this.#block(`${peer.id} runs it without the option 'worker', or with 'shared: false'`)
       }
       if (runs && user && runs.by !== user.by)
         throw this.#block(`${peer.id} runs it with another value of the option 'by'`)
@@ -287,6 +310,6 @@ export class ProgressCopy {
 
   #block(why: string): SkerryError {
     this.blocked = why
-    return skerryError('EVENTS_CONSUMER_BLOCKED', this.name, why)
+    return skerryError('EVENTS_CONSUMER_BLOCKED', parseName(this.name).name, why)
   }
 }

@@ -9,6 +9,7 @@ import type { Poll } from '../reading/walk.ts'
 import type { ClaimedText, Pages } from './delivery.ts'
 import type { CopyUser, ProgressCopy } from './progress-copy.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
+import { parseName } from './runs.ts'
 import type { ConsumerStop } from './stopping.ts'
 
 export interface ShareHost {
@@ -100,6 +101,10 @@ export class Share implements CopyUser {
     return forMs >= OVERDUE_MS ? { key, forMs } : undefined
   }
 
+  get #ownName(): string {
+    return parseName(this.copy.name).name
+  }
+
   get #fraction(): number {
     if (this.by !== undefined) return this.#worker.shareOfSlots()
     return Number(this.#worker.epochOf(this.copy.name) !== undefined)
@@ -134,7 +139,7 @@ export class Share implements CopyUser {
       if (nowMs >= this.#countMembersAt) {
         const members = 1 + replies.filter(({ runs }) => runs).length
         this.#countMembersAt = Infinity
-        if (members < FAILOVER_MEMBERS) this.#host.fewMembers(this.copy.name, members)
+        if (members < FAILOVER_MEMBERS) this.#host.fewMembers(this.#ownName, members)
       }
     }
     const [start, { position }] = [this.#host.start(), this.copy.progress]
@@ -248,7 +253,7 @@ export class Share implements CopyUser {
     if (value !== undefined) this.#withoutValue = undefined
     if (this.#withoutValue?.add(key).size === SAMPLE_EVENTS) {
       this.#withoutValue = undefined
-      this.#host.fieldMissing(name, by)
+      this.#host.fieldMissing(this.#ownName, by)
     }
     return value ?? name
   }

@@ -5,6 +5,7 @@ import type { Records } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import { lastDeadLetterOf } from './dead-letters.ts'
 import { Progress } from './progress.ts'
+import { latestRuns, parseName } from './runs.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
 import { namesWithProgress } from './unread.ts'
 
@@ -28,6 +29,8 @@ interface Measured {
 
 const MEASURE_MS = 10_000
 
+const areNotes = (stored: string): boolean => parseName(stored).run === undefined
+
 /** Measures the lag of the consumers that have saved progress on this node, but don't run. */
 export class StoppedConsumers {
   readonly #host: StoppedHost
@@ -45,21 +48,22 @@ export class StoppedConsumers {
 
   get status(): ConsumerStatus[] {
     const nowMs = wallMs(this.#host.env)
-    return [...this.#waiting].map(([name, { next = '', lastDeadLetter }]) => {
+    const stored = [...this.#waiting].map(([name, { next = '', lastDeadLetter }]) => {
       const lagMs = Math.max(0, nowMs - (keyTimeMs(next) ?? nowMs))
       return { name, lagMs, ...(lastDeadLetter && { lastDeadLetter }) }
     })
+    return latestRuns(stored).filter(({ name }) => !this.#isInUse(name))
   }
 
   /** Finds the consumers of earlier runs of this node. */
   async open(): Promise<void> {
     for (const name of await namesWithProgress(this.#host.records))
-      if (!this.#isInUse(name)) this.#waiting.set(name, {})
+      if (!this.#isInUse(name) && !areNotes(name)) this.#waiting.set(name, {})
     this.#measureSoon()
   }
 
   add(name: string): void {
-    if (this.#isClosed) return
+    if (this.#isClosed || areNotes(name)) return
     this.#waiting.set(name, {})
     this.#measureSoon()
   }

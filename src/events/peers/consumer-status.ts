@@ -1,5 +1,8 @@
 import { isObject } from '../../core/value.ts'
 
+/** With this many open dead letters, a consumer waits at the next one. */
+export const MAX_OPEN_DEAD_LETTERS = 1_000
+
 /** The events that retention has dropped before a consumer handled them. */
 export interface ExpiredEvents {
   /** Their number since the consumer's first start. */
@@ -52,6 +55,12 @@ export interface ConsumerStatus {
   readonly deadLetters?: number
   /** The last event that this node has given to `deadLetter`, also before a restart, and when, in milliseconds since the epoch. */
   readonly lastDeadLetter?: { readonly key: string; readonly atMs: number }
+  /** The number of dead letters that are neither replayed nor discarded; only with a URL or `keepDeadLetters`. */
+  readonly openDeadLetters?: number
+  /** The host of the consumer's URL, if it has one. */
+  readonly receiver?: string
+  /** The last request to that URL that has failed since this node started. */
+  readonly lastFailure?: { readonly why: string; readonly agoMs: number }
   /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
   readonly alsoOn?: readonly string[]
 }
@@ -59,8 +68,12 @@ export interface ConsumerStatus {
 /** Checks the status of a consumer that a peer has sent. */
 export function isConsumerStatus(value: unknown): value is ConsumerStatus {
   if (!hasTypes(value, { name: 'string', lagMs: 'number' })) return false
-  const { stuck, stalled, expired, shared, lastDeadLetter } = value
+  const { stuck, stalled, expired, shared, lastDeadLetter, lastFailure } = value
+  const { openDeadLetters = 0, receiver = '' } = value
   return (
+    typeof openDeadLetters === 'number' &&
+    typeof receiver === 'string' &&
+    (!lastFailure || hasTypes(lastFailure, { why: 'string', agoMs: 'number' })) &&
     (!shared || isShare(shared)) &&
     (!stalled || hasTypes(stalled, { forMs: 'number', why: 'string' })) &&
     (!lastDeadLetter || hasTypes(lastDeadLetter, { key: 'string', atMs: 'number' })) &&

@@ -6,6 +6,7 @@ import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
 import { wallMs } from '../log/key.ts'
+import { consumerRoutes } from './consumer-routes.ts'
 import { DatabaseLinks } from './database-links.ts'
 import { diagnoseEvents } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
@@ -16,6 +17,7 @@ import { operations } from './operations.ts'
 import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
 import { Retirement } from './retirement.ts'
 import { hasSingleRegistry, sharingFindings } from './sharing.ts'
+import { resolveUrlConsumers } from './url-consumers.ts'
 
 /**
  * Starts the server feature that stores and replicates events.
@@ -32,6 +34,7 @@ export async function eventsFeature(
     tls: accessControl.peerTls,
     reach: reachOf(options.allowedPeerNetworks),
   }
+  const urlConsumers = resolveUrlConsumers(options.consumers, env, logger)
   const database = new DatabaseLinks(env, store.nodeId)
   const events = await openEventNode({
     ...{ ...calls, env, logger, database, id: store.nodeId, doubt: context.doubt },
@@ -81,7 +84,14 @@ export async function eventsFeature(
         .then(() => retirement.joined())
         .catch(failed)
     },
+    start(node) {
+      for (const { name, isShared, ...consumer } of urlConsumers) {
+        const worker = isShared ? node.cluster.worker(node.id) : undefined
+        events.coordinator.consumeByUrl(name, { ...consumer, worker })
+      }
+    },
     routes(app) {
+      consumerRoutes(app, { id: store.nodeId, coordinator: events.coordinator, logger })
       events.routes(app, streamsOf(app, env))
       retirement.routes(app)
     },

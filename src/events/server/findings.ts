@@ -1,6 +1,6 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
 import { counted, countOf, listed, spanOf } from '../../core/fleet/format.ts'
-import type { ConsumerStatus } from '../peers/consumer-status.ts'
+import { type ConsumerStatus, MAX_OPEN_DEAD_LETTERS } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
 /** The time for which a dead letter, or expired events that a consumer has missed, are a finding. */
@@ -30,6 +30,7 @@ export function diagnoseEvents(
   for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
   for (const one of [...(status.peerConsumers ?? []), ...(status.stoppedConsumers ?? [])])
     findings.push(...consuming(one.node, one, nowMs))
+  findings.push(...openDeadLetters([...(status.consumers ?? []), ...(status.peerConsumers ?? [])]))
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -108,8 +109,25 @@ function leaving(node: string, status: CoordinatorStatus): Finding[] {
 /** All members say the same, whenever they last heard of the consumer, so that the verdict lists it once. */
 function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Finding[] {
   const { name, stuck, stalled, expired, shared, lastDeadLetter } = consumer
+  const { receiver, lastFailure, openDeadLetters = 0 } = consumer
   const findings: Finding[] = []
-  if (stuck) {
+  if (stuck && openDeadLetters >= MAX_OPEN_DEAD_LETTERS && stuck.attemptsLeft !== undefined) {
+    findings.push({
+      kind: 'consumer',
+      urgency: 'now',
+      command: `skerry events dead-letters ${name}`,
+      says: `The consumer '${name}' on ${node} waits at the event ${stuck.key}, since it may have no more than ${counted(MAX_OPEN_DEAD_LETTERS, 'open dead letter')}.`,
+      advice: 'Fix their cause and replay them, or discard them. It then goes on by itself.',
+    })
+  } else if (stuck && receiver !== undefined) {
+    const why = stuck.failures > 0 && lastFailure ? lastFailure.why : 'a request is not answered'
+    findings.push({
+      kind: 'consumer',
+      urgency: 'now',
+      says: `The consumer '${name}' on ${node} can't deliver to ${receiver}: ${why}.`,
+      advice: `Its events wait from ${stuck.key} on, and are retried. Fix the receiver, or let it answer with a status of 'deadLetterOn' for an event that it can never take.`,
+    })
+  } else if (stuck) {
     const why =
       stuck.failures > 0
         ? `Its handler has failed ${counted(stuck.failures, 'time')}`
@@ -155,6 +173,23 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
     })
   }
   return findings
+}
+
+/** Members of a shared consumer count the same dead letters, so the first one that runs it speaks for all. */
+function openDeadLetters(consumers: readonly ConsumerStatus[]): Finding[] {
+  const first = consumers.filter(
+    (one, at) => !one.shared || consumers.findIndex(({ name }) => name === one.name) === at,
+  )
+  return first
+    .filter(({ openDeadLetters = 0 }) => openDeadLetters > 0)
+    .map(({ name, openDeadLetters = 0 }) => ({
+      kind: 'dead-letters',
+      urgency: 'later',
+      command: `skerry events dead-letters ${name}`,
+      says: `The consumer '${name}' has ${counted(openDeadLetters, 'open dead letter')}.`,
+      advice:
+        'Fix their cause and run skerry events replay, before retention drops their events. skerry events discard gives them up.',
+    }))
 }
 
 function stuckRemedy({ batch, attemptsLeft }: NonNullable<ConsumerStatus['stuck']>): string {

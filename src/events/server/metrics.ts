@@ -53,6 +53,11 @@ const CONSUMER_GAUGES: readonly ConsumerMetric[] = [
     ({ deadLetters = 0 }) => deadLetters,
   ],
   [
+    'open_dead_letters',
+    'Kept dead letters that are neither replayed nor discarded.',
+    ({ openDeadLetters = 0 }) => openDeadLetters,
+  ],
+  [
     'expired',
     'Events that expired before a consumer read them.',
     ({ expired }) => expired?.events ?? 0,

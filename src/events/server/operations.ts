@@ -46,6 +46,23 @@ export const operations: Record<string, Operation> = {
   'GET /_skerry/events/decommission': look('The progress of a decommission.', 'id', 'direct'),
   'DELETE /_skerry/events/decommission': look('Lets the member take events again.', 'id', 'direct'),
   'GET /_skerry/events/audit': look('What would be lost with a member.', 'id', 'direct'),
+  'GET /_skerry/consumers': {
+    summary: 'Lists the consumers of events on all members.',
+    answers: { 200: ref('Any') },
+  },
+  'GET /_skerry/consumers/dead-letters': {
+    summary: 'Lists the open dead letters of a consumer, as `{"deadLetters":[{"key","why"}]}`.',
+    query: ['name'],
+    answers: { 200: ref('Any') },
+    errors: [404],
+  },
+  'POST /_skerry/consumers': {
+    summary:
+      'Takes `{"name","action"}`. The action is `reset` with `from`, `forget`, or `replay` or `discard` with an optional `key`. These two answer `{"settled":count,"left":[{"key","why"}]}`.',
+    answers: { 200: ref('Any') },
+    errors: [404, 408, 409, 413, 415],
+    body: JSON_BODY,
+  },
   'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),
   'POST /_skerry/events/replicas/progress': act("Exchanges a shared consumer's progress."),
   'GET /_skerry/events/replicas': look(

@@ -112,7 +112,7 @@ export class Retirement {
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
     for (const name of await coordinator.unreplicatedConsumerNames()) {
-      const what = `the progress of the consumer '${name}' (events.forgetConsumer deletes it)`
+      const what = `the progress of the consumer '${name}' (skerry events forget or events.forgetConsumer deletes it)`
       found.push({ what, stays: true })
     }
     return found

@@ -62,7 +62,8 @@ function hasOwnFinding({ stuck, stalled, shared }: ConsumerStatus): boolean {
   return stuck !== undefined || stalled !== undefined || shared?.blocked !== undefined
 }
 
-function memberFindings({ name, node, shared }: ConsumerStatus & { node: string }): Finding[] {
+function memberFindings(consumer: ConsumerStatus & { node: string }): Finding[] {
+  const { name, node, shared, receiver } = consumer
   const findings: Finding[] = []
   if (shared?.blocked !== undefined) {
     findings.push({
@@ -76,7 +77,10 @@ function memberFindings({ name, node, shared }: ConsumerStatus & { node: string 
     findings.push({
       ...{ kind: 'consumer', urgency: 'now' },
       says: `The worker of the shared consumer '${name}' on ${node} holds job keys, but runs no jobs.`,
-      advice: 'Call worker.run with the function of those jobs, in place of worker.start.',
+      advice:
+        receiver === undefined
+          ? 'Call worker.run with the function of those jobs, in place of worker.start.'
+          : "Run the members as programs that call worker.run, or keep the consumer on one member with 'shared: false'.",
     })
   }
   return findings

@@ -1,6 +1,56 @@
-import { directory, nested, oneOf, text, whole } from '../../server/options/kinds.ts'
+import {
+  directory,
+  file,
+  list,
+  nested,
+  object,
+  oneOf,
+  text,
+  toggle,
+  whole,
+} from '../../server/options/kinds.ts'
 import { group } from '../../server/options/option.ts'
+import { receiversByName } from '../../server/receivers/options.ts'
 import type { ServerEventsOptions } from './options.ts'
+
+/**
+ * Posts the events of the log to a URL, in signed batches.
+ * @example { url: 'https://books.example/in', secretFile: 'books.secret', by: 'device' }
+ */
+export interface UrlConsumerOptions {
+  readonly url: string
+  /** A file with one `whsec_…` secret a line. Each of them signs every request. */
+  readonly secretFile: string
+  /** A file with one `Name: value` header a line, such as an API key. */
+  readonly headersFile?: string | undefined
+  /** True lets the members share the consumer, and starts this one's worker. Default: true with the option `cluster`. */
+  readonly shared?: boolean | undefined
+  /** If shared, the top-level field whose value chooses an event's member. Default: one member sends all events. */
+  readonly by?: string | undefined
+  /** Where a new consumer begins: `start`, `now`, an event key or an ISO 8601 time. Default: the oldest event. */
+  readonly from?: string | undefined
+  /** The most events in one request, from 1 to 10,000; default 100. */
+  readonly batchSize?: number | undefined
+  /** The time limit of a request, in milliseconds; default 15,000. */
+  readonly timeoutMs?: number | undefined
+  /** The statuses by which the receiver refuses events, which then become dead letters; default 413 and 422. */
+  readonly deadLetterOn?: readonly number[] | undefined
+}
+
+const urlConsumer = object<UrlConsumerOptions>(
+  {
+    url: text('<url>'),
+    secretFile: file,
+    headersFile: file,
+    shared: toggle,
+    by: text('<field>', 'the name of a field'),
+    from: text('<time>'),
+    batchSize: whole('<number>', 1, 10_000),
+    timeoutMs: whole('<ms>', 1, 3_600_000),
+    deadLetterOn: list(whole('<status>', 400, 599)),
+  },
+  ['url', 'secretFile'],
+)
 
 export const eventOptions = group('Events', {
   events: {
@@ -56,5 +106,10 @@ export const eventOptions = group('Events', {
     kind: directory,
     text: 'Directory to which events are written before they are dropped.',
     into: 'events.exportDirectory',
+  },
+  consumers: {
+    kind: receiversByName(urlConsumer, 'url, secretFile'),
+    text: '[Consumers that post events to a URL](reference/events.md#consumers-with-a-url) by name, each with `url` and `secretFile`.',
+    default: {},
   },
 })

@@ -14,6 +14,8 @@ export interface ReceiverOptions {
   readonly url: string
   readonly secretFile: string
   readonly headersFile?: string | undefined
+  /** Default: 30 s, and more for a large body. */
+  readonly timeoutMs?: number | undefined
 }
 
 const TIMEOUT_MS = 30_000
@@ -45,7 +47,7 @@ export class Receiver {
     this.#read('headersFile', readHeaders)
   }
 
-  readonly send = async (message: Message, stop: AbortSignal): Promise<void> => {
+  readonly send = async (message: Message, stop?: AbortSignal): Promise<void> => {
     const response = await this.#post(message, stop)
     const responder = this.#responderOf(response)
     const cancel = this.#env.setTimer(MAX_RESPONSE_MS, () => response.destroy())
@@ -65,23 +67,28 @@ export class Receiver {
     return `the proxy ${proxy}${statusCode === 407 ? '' : ' or the receiver'}`
   }
 
-  async #post(message: Message, stop: AbortSignal): Promise<IncomingMessage> {
+  async #post(message: Message, stop?: AbortSignal): Promise<IncomingMessage> {
     // Node would copy a text once more in the heap, to join it with the headers.
     const body = Buffer.from(message.body)
     const [{ url }, headers] = [this, this.#headersOf(message.id, body)]
     const request = new AbortController()
     const { signal } = request
-    const limitMs = TIMEOUT_MS + body.length / MIN_BYTES_PER_MS
-    const abort = () => request.abort(new Error(`no response in ${Math.floor(limitMs / 1000)} s`))
+    const limitMs = this.#options.timeoutMs ?? TIMEOUT_MS + body.length / MIN_BYTES_PER_MS
+    const abort = () =>
+      request.abort(
+        new Error(
+          `no response in ${limitMs < 1000 ? limitMs / 1000 : Math.floor(limitMs / 1000)} s`,
+        ),
+      )
     const cancel = this.#env.setTimer(limitMs, abort)
-    stop.addEventListener('abort', abort)
+    stop?.addEventListener('abort', abort)
     try {
       return await send({ url, method: 'POST', body, headers, signal, mayProxy: true })
     } catch (cause) {
       throw new Error(reasonOf(cause) + proxyRemark(url), { cause })
     } finally {
       cancel()
-      stop.removeEventListener('abort', abort)
+      stop?.removeEventListener('abort', abort)
     }
   }
 

@@ -1,0 +1,157 @@
+import { skerryError } from '../../core/errors.ts'
+import { type Records, segment, unsegment } from '../log/records.ts'
+import { Progress } from './progress.ts'
+import { FIRST_RUN, runAfter, type RunId } from './runs.ts'
+import { lower } from './share.ts'
+
+/** Where notes are kept: on a majority of the members, or for an unshared consumer on this disk alone. */
+export interface NoteStore {
+  readonly progress: Progress
+  /** Fetches the notes from `from` on. Afterwards, `progress` lacks none that was saved. */
+  pull(from: string): Promise<void>
+  save(notes: readonly string[]): Promise<void>
+}
+
+export interface NotedLetter {
+  readonly key: string
+  /** The run in which it was set aside. */
+  readonly run: RunId
+  readonly why: string
+}
+
+/** Begins each note. It is above all event keys, so a member on 0.7.0 finds no event that waits for the notes. */
+const PREFIX = 'r'
+const PAGE_NOTES = 1_000
+/** Escaped, this still fits into the longest key that members exchange. */
+const MAX_WHY = 160
+
+const lettersOf = (run: RunId): string => `${PREFIX}${run}/dead/`
+const resetOf = (run: RunId): string => `${PREFIX}${run}/reset`
+const runOf = (note: string): RunId => note.slice(PREFIX.length, note.indexOf('/'))
+
+export function localNoteStore(records: Records, name: string): NoteStore {
+  const progress = new Progress(records, name)
+  return {
+    progress,
+    pull: () => progress.setCopyState(undefined),
+    save: (notes) =>
+      progress.add(
+        notes.filter((note) => !progress.has(note)),
+        [],
+      ),
+  }
+}
+
+/**
+ * The dead letters and resets of a consumer, stored as the handled keys of a second progress. Its copies merge by
+ * union, so a note is never changed:
+ *
+ *     rRUN/dead/KEY/WHY   the event was set aside
+ *     rRUN/dead/KEY/      that is settled: it was delivered or discarded
+ *     rRUN/reset          this run has begun
+ *
+ * Notes are pruned by the position of that progress. Positions only advance, and notes below one are ignored, so a
+ * member that returns with pruned notes brings none back.
+ */
+export class Notes {
+  readonly #name: string
+  readonly #store: NoteStore
+  readonly #progress: Progress
+  #opening: Promise<void> | undefined
+  #savedRun = FIRST_RUN
+
+  constructor(name: string, store: NoteStore) {
+    this.#name = name
+    this.#store = store
+    this.#progress = store.progress
+  }
+
+  /** @throws SKERRY_EVENTS_CONSUMER_BLOCKED, like all methods that need the other members */
+  async pull(): Promise<void> {
+    await this.#open()
+    await this.#store.pull('')
+  }
+
+  async currentRun(): Promise<RunId> {
+    await this.#open()
+    await this.#store.pull(resetOf(this.#savedRun))
+    const newest = await this.#progress.newestBelow('~')
+    const run = newest === undefined ? FIRST_RUN : runOf(newest)
+    // An interrupted reset may be on one disk only, and no member must begin a run that the others can miss.
+    if (run > this.#savedRun) await this.#saveReset(run)
+    return this.#savedRun
+  }
+
+  async reset(from: string): Promise<RunId> {
+    const run = runAfter(await this.currentRun(), from)
+    await this.#saveReset(run)
+    return run
+  }
+
+  /** Lists the dead letters that are open according to this disk, by run and key. */
+  async openLetters(): Promise<NotedLetter[]> {
+    await this.#open()
+    const open: NotedLetter[] = []
+    let last = ''
+    for (let from = this.#progress.position; ;) {
+      const page = await this.#progress.list(from, PAGE_NOTES)
+      for (const note of page) {
+        const [, kind, key = '', why = ''] = note.split('/')
+        const letter = note.slice(0, note.length - why.length)
+        // The note that settles a dead letter comes first among its notes.
+        if (kind === 'dead' && why !== '' && letter !== last)
+          open.push({ key, run: runOf(note), why: unsegment(why) })
+        last = letter
+      }
+      if (page.length < PAGE_NOTES) break
+      from = `${page.at(-1)} `
+    }
+    // The position may have advanced meanwhile, and stands for the notes that were pruned.
+    return open.filter(({ key, run }) => !this.#isPruned(run, key))
+  }
+
+  /** @param isHandled tells whether another member has finished the event, so that the note is not needed */
+  async setAside({ key, run, why }: NotedLetter, isHandled: () => boolean): Promise<void> {
+    await this.#open()
+    await this.#store.save([`${lettersOf(run)}${key}/${segment(why.slice(0, MAX_WHY) || '?')}`])
+    if (!this.#isPruned(run, key) || isHandled()) return
+    const cause = 'its dead letters belong to a later run; unless it was just reset, forget it'
+    throw skerryError('EVENTS_CONSUMER_BLOCKED', this.#name, cause)
+  }
+
+  async settle(letters: readonly NotedLetter[]): Promise<void> {
+    if (letters.length > 0)
+      await this.#store.save(letters.map(({ key, run }) => `${lettersOf(run)}${key}/`))
+  }
+
+  /**
+   * Deletes the notes before the first open dead letter.
+   * @param handledBelow the run's position; only later events can still become dead letters
+   */
+  async prune(run: RunId, handledBelow: string, isStopped: () => boolean): Promise<void> {
+    await this.pull()
+    const [first] = await this.openLetters()
+    const end = lettersOf(run) + handledBelow
+    const below = first ? lower(end, lettersOf(first.run) + first.key) : end
+    const [oldest] = await this.#progress.list('', 1)
+    if (oldest === undefined || oldest >= below || isStopped()) return
+    await this.#progress.adopt({ key: below, isStart: false })
+    await this.#progress.prune(isStopped)
+  }
+
+  #isPruned(run: RunId, key: string): boolean {
+    return `${lettersOf(run)}${key}/` < this.#progress.position
+  }
+
+  async #saveReset(run: RunId): Promise<void> {
+    await this.#store.save([resetOf(run)])
+    if (run > this.#savedRun) this.#savedRun = run
+  }
+
+  #open(): Promise<void> {
+    return (this.#opening ??= this.#progress.open(PREFIX).catch((error: unknown) => {
+      this.#opening = undefined
+      throw error
+    }))
+  }
+}
