@@ -26,8 +26,8 @@ export type {
   SyncStatus,
   Unfit,
 } from './client/status.ts'
-export type { BatchWrite, TypedClient, TypedEntry } from './client/typed.ts'
-export type { PathTo, Strict } from './core/typed.ts'
+export type { ActionWrite, BatchWrite, TypedClient, TypedEntry } from './client/typed.ts'
+export type { PathTo, Strict, TypedReads } from './core/typed.ts'
 export type {
   Conditions,
   ConflictingWrite,

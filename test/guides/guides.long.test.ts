@@ -12,6 +12,8 @@ const WITH_TOOLS = ['docs/guides/express.md', 'docs/guides/python.md']
 const WITH_FRAMEWORKS = ['docs/guides/vite.md', 'docs/guides/nextjs.md', 'docs/guides/expo.md']
 /** `test/starters` runs their projects. */
 const STARTERS = ['docs/guides/chat.md', 'docs/guides/till.md']
+/** `rental.long.test.ts` follows this one. */
+const RENTAL = 'docs/guides/business.md'
 const OTHERS = [
   ...FLEET_GUIDES,
   ...WITH_TOOLS,
@@ -19,6 +21,7 @@ const OTHERS = [
   FEED_GUIDE,
   RECEIVER_GUIDE,
   ...STARTERS,
+  RENTAL,
 ]
 const guides = GUIDES.filter((path) => !OTHERS.includes(path))
 const whyNoPython = whyMissing('python3')

@@ -13,6 +13,7 @@ import * as skerry from '../../src/index.ts'
 import * as postgres from '../../src/postgres.ts'
 import * as react from '../../src/react.ts'
 import * as redis from '../../src/redis.ts'
+import * as tanstack from '../../src/tanstack.ts'
 import * as vue from '../../src/vue.ts'
 import * as yjs from '../../src/yjs.ts'
 import { blocksOf } from './blocks.ts'
@@ -53,6 +54,7 @@ function openers(dir: string) {
 
 const doors = new Map<string, object>([
   ['skerry', skerry],
+  ['skerry/tanstack', tanstack],
   ['skerry/yjs', yjs],
 ])
 for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, redis, vue }))

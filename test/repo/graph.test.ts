@@ -106,6 +106,7 @@ function isEntry(path: string): boolean {
     /^(bench|examples(\/[^/]+)?)\/[^/]+\.ts$/.test(path) || // run by hand
     /^test\/.*\/processes\//.test(path) || // started by a test as a process of its own
     /^test\/.*\/pages\//.test(path) || // bundled for a browser by a test
+    path === 'examples/rental/page.tsx' || // bundled by its server
     path === 'test/dashboard/picture.ts' || // npm run picture
     /^test\/operation\/day\./.test(path) || // npm run day
     path === 'test/support/cpu-time.ts' || // named in vitest.config.ts

@@ -1,0 +1,71 @@
+// The rules of the business. A device runs them to show their result at once, and the node decides.
+import { type ActionCall, type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
+import { z } from 'zod'
+import { Id, type Paths, Request } from './schema.ts'
+
+const DAY_MS = 86_400_000
+
+const action = defineAction<Paths>()
+
+/** Takes the company from the path of a call, which is what the caller's permission covers. */
+const companyOf = ({ parent }: ActionCall) => parent.split('/')[1]!
+
+export const book = action({
+  schema: Request,
+  async run(read, { id, customer, item, from, to }, call) {
+    const at = `companies/${companyOf(call)}` as const
+    if (await read.get(`${at}/bookings/${id}`)) call.refuse('this id is taken')
+    if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('the customer was removed')
+    const { data } = (await read.get(`${at}/items/${item}`)) ?? call.refuse('there is no such item')
+    const where = { item, from: { lte: to }, to: { gte: from } }
+    const [clash] = await read.list(`${at}/bookings/*`, { where, limit: 1 })
+    if (clash) call.refuse(`${data.name} is booked from ${clash.data.from} to ${clash.data.to}`)
+    const cents = data.centsPerDay * ((Date.parse(to) - Date.parse(from)) / DAY_MS + 1)
+    const booking = { customer, item, from, to, cents, isInvoiced: false }
+    return [{ op: 'set', path: `${at}/bookings/${id}`, data: booking }]
+  },
+})
+
+export const cancel = action({
+  schema: z.object({ id: Id }),
+  async run(read, { id }, call) {
+    const booking = await read.get(`companies/${companyOf(call)}/bookings/${id}`)
+    if (booking?.data.isInvoiced) call.refuse('the booking has an invoice')
+    return booking ? [{ op: 'delete', path: booking.path }] : []
+  },
+})
+
+export const invoice = action({
+  schema: z.object({ id: Id }),
+  run: async (read, { id }, call) =>
+    (await invoiceWrites(read, companyOf(call), id)) ??
+    call.refuse('the booking was cancelled, or has an invoice'),
+})
+
+export const removeCustomer = action({
+  schema: z.object({ id: Id }),
+  async run(read, { id }, call) {
+    const at = `companies/${companyOf(call)}` as const
+    const { count } = await read.count(`${at}/bookings/*`, { where: { customer: id } })
+    if (count > 0) call.refuse('the customer has bookings')
+    return [{ op: 'delete', path: `${at}/customers/${id}` }]
+  },
+})
+
+/** Gives a booking the company's next invoice number. Undefined if it is gone, or has one. */
+export async function invoiceWrites(
+  read: TypedReads<Paths>,
+  company: string,
+  id: string,
+): Promise<ActionWrite<Paths>[] | undefined> {
+  const booking = await read.get(`companies/${company}/bookings/${id}`)
+  if (!booking || booking.data.isInvoiced) return undefined
+  const newest = { orderBy: 'number', order: 'desc', limit: 1 } as const
+  const [last] = await read.list(`companies/${company}/invoices/*`, newest)
+  const { customer, cents } = booking.data
+  const number = (last?.data.number ?? 0) + 1
+  return [
+    { op: 'set', path: `companies/${company}/invoices/${id}`, data: { number, customer, cents } },
+    { op: 'patch', path: booking.path, data: { isInvoiced: true } },
+  ]
+}

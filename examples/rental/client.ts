@@ -1,0 +1,36 @@
+import { BasicIndex, createCollection } from '@tanstack/react-db'
+import { connect, type Watch } from 'skerry/client'
+import { collectionOptions, joinState } from 'skerry/tanstack'
+import type { Paths } from './schema.ts'
+
+export const client = connect<Paths>(location.origin, {
+  strict: true,
+  offline: 'rental',
+  // The node sends only the entries of the user's company.
+  keep: [
+    { glob: 'companies/*/customers/*', readable: true },
+    { glob: 'companies/*/items/*', readable: true },
+    { glob: 'companies/*/bookings/*', readable: true },
+    { glob: 'companies/*/invoices/*', readable: true },
+  ],
+  token: () => localStorage.getItem('token') ?? '',
+  onToken: ({ token }) => localStorage.setItem('token', token),
+})
+
+function collectionOf<Row extends { path: string }>(open: () => Watch<readonly Row[]>) {
+  return createCollection({
+    ...collectionOptions(open),
+    autoIndex: 'eager',
+    defaultIndexType: BasicIndex,
+  })
+}
+
+/** Makes the collections that the page joins. */
+export function collectionsOf(company: string) {
+  const customers = collectionOf(() => client.watch(`companies/${company}/customers/*`))
+  const items = collectionOf(() => client.watch(`companies/${company}/items/*`))
+  const bookings = collectionOf(() => client.watch(`companies/${company}/bookings/*`))
+  const invoices = collectionOf(() => client.watch(`companies/${company}/invoices/*`))
+  const lists = joinState(customers, items, bookings, invoices)
+  return { customers, items, bookings, invoices, lists }
+}

@@ -1,0 +1,152 @@
+// Follows docs/guides/business.md.
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Page } from 'playwright-core'
+import { expect, test } from 'vitest'
+import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { scratchDir } from '../cli/command.ts'
+import { read, root } from '../repo/sources.ts'
+import { background } from '../starters/project.ts'
+
+shareChromium()
+
+const PATIENT = { timeout: 30_000 }
+const TSX = pathToFileURL(join(root, 'node_modules/tsx/dist/loader.mjs')).href
+
+async function start(cwd: string, PORT = '0') {
+  const [, program = ''] = /^npx tsx (\S+)$/m.exec(read('docs/guides/business.md'))!
+  const command = [process.execPath, '--import', TSX, join(root, program)]
+  const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT } })
+  return { url: new URL(/Open (\S+)/.exec(output())![1]!), stop: () => kill('SIGINT'), output }
+}
+
+async function submit(page: Page, button: string, values: Record<string, string>) {
+  const form = page.getByRole('form', { name: button })
+  for (const [label, value] of Object.entries(values))
+    if (/Customer|Item/.test(label)) await form.getByLabel(label).selectOption({ label: value })
+    else await form.getByLabel(new RegExp(`^${label}`)).fill(value)
+  await form.getByRole('button').click()
+}
+
+const book = (page: Page, Customer: string, from: string, to: string) =>
+  submit(page, 'Book', { Customer, Item: 'Saw', 'First day': from, 'Last day': to })
+
+const listOf = (page: Page, name: string) => page.getByRole('list', { name })
+
+const lists = (page: Page, name: string, rows: string[]) =>
+  expect.poll(() => listOf(page, name).locator('span').allTextContents(), PATIENT).toEqual(rows)
+
+const press = (page: Page, list: string, hasText: string, name: string) =>
+  listOf(page, list).getByRole('listitem').filter({ hasText }).getByRole('button', { name }).click()
+
+const shows = (page: Page, text: string) => page.getByText(text).first().waitFor(PATIENT)
+
+/** Starts the app with two customers and a saw. */
+async function rental() {
+  const dir = scratchDir()
+  const node = await start(dir)
+  const browsers: Browser[] = []
+  async function signIn(name: string): Promise<Page> {
+    browsers.push(await Browser.open())
+    const page = await browsers.at(-1)!.visit(node.url.href)
+    const [, Password = ''] = new RegExp(`^${name} .* (\\S+)$`, 'm').exec(node.output())!
+    await submit(page, 'Sign in', { Name: name, Password })
+    await shows(page, 'online, 0 unsent')
+    return page
+  }
+  const ada = await signIn('ada')
+  await submit(ada, 'Add customer', { Name: 'Kai' })
+  await submit(ada, 'Add customer', { Name: 'Mia' })
+  await submit(ada, 'Add item', { Name: 'Saw', 'Cents a day': '500' })
+  return {
+    ada,
+    signIn,
+    stop: node.stop,
+    restart: () => start(dir, node.url.port),
+    failures: () => browsers.flatMap(({ failures }) => failures),
+  }
+}
+
+test('the rental app compiles in strict mode', () => {
+  const tsc = [join(root, 'node_modules/typescript-7/bin/tsc'), '-p', 'examples/rental']
+  const { status, stdout } = spawnSync(process.execPath, tsc, { cwd: root, encoding: 'utf8' })
+  expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
+})
+
+test('two clerks book one item offline, and one is told why not', async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const { ada, signIn, stop, restart, failures } = await rental()
+  const bob = await signIn('bob')
+  await bob.getByRole('option', { name: 'Saw' }).waitFor({ state: 'attached' })
+  await lists(bob, 'Customers', ['Kai: 0.00 invoiced', 'Mia: 0.00 invoiced'])
+  await bob.evaluate('navigator.serviceWorker.ready')
+
+  await stop()
+  await book(ada, 'Kai', '2090-05-01', '2090-05-03')
+  await book(bob, 'Mia', '2090-05-03', '2090-05-04')
+  const ofAda = 'Saw for Kai, 2090-05-01 to 2090-05-03: 15.00'
+  const ofBob = 'Saw for Mia, 2090-05-03 to 2090-05-04: 10.00'
+  await lists(ada, 'Bookings', [ofAda])
+  await lists(bob, 'Bookings', [ofBob])
+  await bob.reload()
+  await lists(bob, 'Bookings', [ofBob])
+  await shows(bob, 'offline, 1 unsent')
+
+  // Bob's page is away meanwhile, so that Ada's booking arrives first.
+  await bob.goto('about:blank')
+  const { url } = await restart()
+  await ada.reload()
+  await shows(ada, 'online, 0 unsent')
+  await bob.goto(url.href)
+  await shows(bob, 'Refused: Saw is booked from 2090-05-01 to 2090-05-03')
+  for (const page of [ada, bob]) await lists(page, 'Bookings', [ofAda])
+  expect(await ada.getByRole('alert').count()).toBe(0)
+  await bob.getByRole('button', { name: 'OK', exact: true }).click()
+  await bob.getByRole('alert').waitFor({ state: 'detached' })
+  expect(failures()).toEqual([])
+}, 240_000)
+
+test('a clerk invoices, cancels and removes, and the job invoices the rest', async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const { ada, signIn, stop, restart, failures } = await rental()
+  await book(ada, 'Kai', '2020-01-02', '2020-01-01')
+  await ada.getByText('Last daymust not be before the first day').waitFor()
+  await submit(ada, 'Add item', { Name: ' ', 'Cents a day': '0' })
+  for (const problem of ['Nameenter a name', 'Cents a dayenter a price']) await shows(ada, problem)
+  await ada.getByRole('button', { name: 'OK', exact: true }).click()
+
+  const bookings = [
+    ['Kai', '2020-01-01', 'Saw for Kai, 2020-01-01 to 2020-01-01: 5.00'],
+    ['Kai', '2090-01-01', 'Saw for Kai, 2090-01-01 to 2090-01-01: 5.00'],
+    ['Mia', '2091-01-01', 'Saw for Mia, 2091-01-01 to 2091-01-01: 5.00'],
+  ] as const
+  for (const [customer, day, row] of bookings) {
+    await book(ada, customer, day, day)
+    await shows(ada, row)
+  }
+  await press(ada, 'Bookings', '2090', 'Invoice')
+  await press(ada, 'Customers', 'Mia', 'Remove')
+  await shows(ada, 'the customer has bookings')
+  await press(ada, 'Bookings', 'Mia', 'Cancel')
+  await lists(ada, 'Bookings', [`${bookings[1][2]}, invoice 1`, bookings[0][2]])
+  await press(ada, 'Customers', 'Mia', 'Remove')
+  await lists(ada, 'Customers', ['Kai: 5.00 invoiced'])
+  await shows(ada, 'online, 0 unsent')
+
+  await stop()
+  await restart()
+  await ada.reload()
+  await lists(ada, 'Bookings', [`${bookings[1][2]}, invoice 1`, `${bookings[0][2]}, invoice 2`])
+  await lists(ada, 'Customers', ['Kai: 10.00 invoiced'])
+
+  const cleo = await signIn('cleo')
+  await submit(cleo, 'Add customer', { Name: 'Zoe' })
+  await lists(cleo, 'Customers', ['Zoe: 0.00 invoiced'])
+  await lists(cleo, 'Bookings', [])
+  await ada.getByRole('button', { name: 'Sign out' }).click()
+  await ada.getByRole('form', { name: 'Sign in' }).waitFor()
+  expect(failures()).toEqual([])
+}, 240_000)
