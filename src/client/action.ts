@@ -4,11 +4,11 @@ import { isGlob, pathFault } from '../core/path.ts'
 import { MAX_BATCH_WRITES } from '../core/protocol/requests.ts'
 import type { CountQuery, ListQuery } from '../core/query/options.ts'
 import type { Reads } from '../core/reads.ts'
-import type { TypedReads } from '../core/typed.ts'
+import type { TypedReads, Without } from '../core/typed.ts'
 import type { Client } from './client.ts'
 import { DEVICE_READS, type DeviceReads } from './find.ts'
 import { ClientError, clientError } from './error.ts'
-import type { ActionWrite } from './typed.ts'
+import type { ActionWrite, MisspeltIn } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
 
 /** A schema of zod, valibot or another library that follows Standard Schema, or else a JSON Schema. */
@@ -28,8 +28,18 @@ interface Outcome {
 
 type Returned<Write> = readonly Write[] | Promise<readonly Write[]>
 
+type WriteOf<Paths> = unknown extends Paths
+  ? Pick<Draft, 'op' | 'path' | 'data'>
+  : ActionWrite<Paths>
+
 /** A function that the app and the node share. `Paths` maps paths and globs to the types of their data. */
-export interface Action<Args, Paths = unknown> {
+export interface Action<Args, Paths = unknown> extends Definition<
+  Args,
+  Paths,
+  readonly WriteOf<Paths>[]
+> {}
+
+interface Definition<Args, Paths, Writes> {
   /** Checks the arguments, and gives them their type. Its defaults and transforms change nothing. */
   readonly schema?: ArgsSchema<Args>
   /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
@@ -37,7 +47,7 @@ export interface Action<Args, Paths = unknown> {
     read: unknown extends Paths ? Reads : TypedReads<Paths>,
     args: Args,
     call: ActionCall,
-  ) => Returned<unknown extends Paths ? Pick<Draft, 'op' | 'path' | 'data'> : ActionWrite<Paths>>
+  ) => Writes | Promise<Writes>
 }
 
 /**
@@ -52,7 +62,9 @@ export interface Action<Args, Paths = unknown> {
  * })
  */
 export function defineAction<Paths = unknown>() {
-  return <Args>(action: Action<Args, Paths>): Action<Args, Paths> => action
+  return <Args, Writes extends readonly WriteOf<Paths>[]>(
+    action: Definition<Args, Paths, Writes> & NoInfer<Without<MisspeltIn<Paths, Writes[number]>>>,
+  ): Action<Args, Paths> => action
 }
 
 /**

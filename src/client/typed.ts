@@ -11,6 +11,7 @@ import type {
   PathsOf,
   PathTo,
   PlainWrite,
+  UnknownFields,
   strict,
 } from '../core/typed.ts'
 import type { Watch } from '../core/watch.ts'
@@ -69,6 +70,15 @@ export type BatchWrite<S> = Conditions & PlainWrite<S>
 export type ActionWrite<S> =
   | { readonly op: 'delete'; readonly path: PathsOf<KeyOf<S>> }
   | Exclude<PlainWrite<S>, { op: 'delete' }>
+
+/** The paths and fields of the writes `W` that `S` lacks. */
+export type MisspeltIn<S, W> = unknown extends S | W
+  ? never
+  : W extends { readonly path: infer P }
+    ? [DataAt<S, P>] extends [never]
+      ? P
+      : UnknownFields<W, { op: string; path: string; data: DataAt<S, P> }>
+    : never
 
 /** One write of a batch, whose data is checked by its own path `P`. */
 type WriteAt<S, P> = Conditions &

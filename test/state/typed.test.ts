@@ -1,6 +1,6 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
-import type { Strict } from '../../src/client.ts'
+import { defineAction, type Strict } from '../../src/client.ts'
 import { defineFilters, type StateWrite, type TypedState, typedState } from '../../src/index.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -216,6 +216,19 @@ export async function mistakenCalls(state: TypedState<Paths>, ids: string[]) {
     { op: 'patch', path, data: { days: 1 } },
     { op: 'patch', path, data: { days: 1, noet: '' } },
   ])
+}
+
+export function mistakenActions() {
+  const define = defineAction<Paths>()
+  const path = `companies/${company}/bookings/${id}` as const
+  define({ run: () => [] })
+  define({ run: async () => [id].map(() => ({ op: 'patch', path, data: { days: 1, note: '' } })) })
+  // @ts-expect-error -- a misspelt field beside a right one
+  define({ run: async (_read) => [{ op: 'patch', path, data: { days: 1, noet: '' } }] })
+  // @ts-expect-error -- a misspelt path
+  define({ run: () => [{ op: 'delete', path: 'companies/acme/bokings/1' }] })
+  // @ts-expect-error -- a wrong value
+  define({ run: () => [{ op: 'patch', path, data: { status: 'opn' } }] })
 }
 
 export function mistakenFilters() {
