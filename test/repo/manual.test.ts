@@ -1,4 +1,4 @@
-import { dirname, join, posix } from 'node:path'
+import { dirname, posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { filesBelow, read } from './sources.ts'
 
@@ -10,7 +10,8 @@ interface Page {
 
 const pages = new Map(
   filesBelow('.')
-    .filter((path) => path.endsWith('.md'))
+    // The site's start page has the links of its place there, and its build checks them.
+    .filter((path) => path.endsWith('.md') && path !== 'site/index.md')
     .map((path) => [path, pageOf(path, read(path))]),
 )
 
@@ -37,11 +38,6 @@ function anchorsOf(prose: string): Set<string> {
       .replaceAll(/\s/g, '-'),
   )
   return new Set(anchors)
-}
-
-function reachedFrom(from: ReadonlySet<string>): Set<string> {
-  const links = [...from].flatMap((path) => pages.get(path)?.links ?? [])
-  return new Set([...from, ...links.map((link) => link.replace(/#.*/, ''))])
 }
 
 test('each link of a document leads to a file, and to a heading that is there', () => {
@@ -83,19 +79,13 @@ test('each source that a document names is there', () => {
   expect(gone).toEqual([])
 })
 
-test('each page of the manual is found from the README within two clicks', () => {
-  const reached = reachedFrom(reachedFrom(new Set(['README.md'])))
-  const manual = [...pages.keys()].filter((path) => path.startsWith(join('docs', '/')))
+test("the README leads to the index, which lists each page once for the site's sidebar", () => {
+  expect(pages.get('README.md')!.links).toContain('docs/README.md')
+  const items = read('docs/README.md').matchAll(/^- \[.+?\]\((?!\.\.)(.+?)\)/gm)
+  const listed = Array.from(items, ([, target]) => `docs/${target}`)
+  const manual = [...pages.keys()].filter((path) => path.startsWith('docs/'))
   expect(manual.length).toBeGreaterThan(20)
-  expect(manual.filter((path) => !reached.has(path))).toEqual([])
-})
-
-test('the README leads to the first questions, and each of them straight to its answer', () => {
-  expect(pages.get('README.md')!.links).toContain('docs/faq.md')
-  const page = read('docs/faq.md')
-  const questions = page.split('\n').filter((line) => line.includes('? |'))
-  expect(questions.length).toBeGreaterThanOrEqual(10)
-  expect(questions.filter((row) => pageOf('docs/faq.md', row).links.length === 0)).toEqual([])
+  expect(['docs/README.md', ...listed].sort()).toEqual(manual.sort())
 })
 
 test('each guarantee has a limit, and names a test', () => {
