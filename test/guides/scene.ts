@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import type { Action } from '../../src/client.ts'
 import type { Server } from '../../src/index.ts'
 import { withPostgres } from '../features/postgres/scene.ts'
 import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
@@ -19,6 +20,15 @@ export interface Scene {
 
 /** So long that a busy machine fails no put. */
 export const PATIENT = { putTimeoutMs: 60_000, replicaTimeoutMs: 60_000 }
+
+/** The action of the README's example. */
+export const claim: Action<{ task: string }> = {
+  async run(read, { task }, { refuse }) {
+    const found = (await read.get<{ owner?: string }>(`tasks/${task}`)) ?? refuse('no such task')
+    if (found.data.owner) refuse('somebody was faster')
+    return [{ op: 'patch', path: found.path, data: { owner: 'ada' } }]
+  },
+}
 
 /** Makes a test of each block, with a real PostgreSQL or Redis if it names one. */
 export function testBlocks(blocks: Block[], run: (scene: Scene) => Promise<void>): void {
@@ -45,6 +55,7 @@ async function sceneOf(printed: string, database = ''): Promise<Scene> {
   const hasCluster = /cluster|events/.test(printed)
   const node = await runningNode({
     ...{ id: 'node-1', history: { 'docs/*': 10 } },
+    ...(printed.includes(', claim, ') && { actions: { 'claim/*': claim } }),
     ...(hasCluster
       ? { events: { ...PATIENT, closeGraceMs: 120_000 } }
       : { memory: false, data: join(dir, 'node') }),

@@ -17,7 +17,7 @@ import * as tanstack from '../../src/tanstack.ts'
 import * as vue from '../../src/vue.ts'
 import * as yjs from '../../src/yjs.ts'
 import { blocksOf } from './blocks.ts'
-import { PATIENT, type Scene, testBlocks } from './scene.ts'
+import { claim, PATIENT, type Scene, testBlocks } from './scene.ts'
 
 const IMPORT = /^import (?:\{([^}]+)\}|\* as (\w+)) from '(.+)'$/gm
 
@@ -111,6 +111,7 @@ function readersOwn() {
   const values = {
     ...{ ...awaited, printer: awaited, finish: vi.fn(), writeInOneTransaction: vi.fn() },
     ...{ token: undefined, guest: 'Ada', blob: new Blob(['a photo']), image: {} },
+    claim,
     console: { log: vi.fn(), error: vi.fn() },
     // A feed has one page.
     poll: async (_key: string, page: number, { signal }: { signal: AbortSignal }) =>
