@@ -179,7 +179,7 @@ const tests = {
 }
 
 export default defineConfig([
-  { ignores: ['dist/', 'coverage/'] },
+  { ignores: ['dist/', 'coverage/', 'site/dist/'] },
   everywhere,
   library,
   commands,

@@ -7,7 +7,7 @@ import type TypeScript from 'typescript'
 /** The root of the repository. */
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
-const generated = new Set(['node_modules', 'dist', 'coverage'])
+const generated = new Set(['node_modules', 'dist', 'coverage', '.pages'])
 
 /** Every file below `folder` (from the root, with `/`), generated ones left out, sorted. */
 export function filesBelow(folder: string): string[] {

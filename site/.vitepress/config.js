@@ -1,0 +1,88 @@
+import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
+import { defineConfig } from 'vitepress'
+
+/** The path under which the site is served, such as `/skerry/` on GitHub Pages. */
+const base = process.env.SITE_BASE ?? '/'
+
+/** Makes the sidebar from the manual's index, which is the only table of contents. */
+function sidebarOf(index) {
+  const parts = []
+  let group
+  for (const line of index.replaceAll('`', '').split('\n')) {
+    const [, level, heading] = /^(##+) (.+)/.exec(line) ?? []
+    const [, text, target] = /^- \[(.+?)\]\((.+?)\.md\)/.exec(line) ?? []
+    if (level) {
+      const siblings = level === '##' ? parts : parts.at(-1).items
+      // VitePress opens the group of the current page.
+      group = { text: heading, collapsed: true, items: [] }
+      siblings.push(group)
+    } else if (target) group.items.push({ text, link: posix.join('/docs', target) })
+  }
+  return parts
+}
+
+/** Gives headings the anchors that they have on GitHub. */
+function slugify(heading) {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+    .replaceAll(/\s/g, '-')
+}
+
+/** Ranks a page with the word in its title first, and chapters above the reference. It runs in the browser. */
+function boostDocument(id, term, { title, titles }) {
+  const isInPageTitle = titles.length === 0 && title.toLowerCase().includes(term)
+  const isForLookUp =
+    !id.includes('/docs/') || /\/(reference|coming-from)\/|older-versions/.test(id)
+  return (isInPageTitle ? 2 : 1) * (isForLookUp ? 0.4 : 1)
+}
+
+/** Keeps an error code, such as SKERRY_NOT_FOUND, as one word. It runs in the browser too. */
+function tokenize(text) {
+  return text.match(/[\p{L}\p{N}_]+/gu) ?? []
+}
+
+const sidebar = sidebarOf(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'))
+
+export default defineConfig({
+  title: 'Skerry',
+  description: 'An offline-first JSON database for Node.js and browsers',
+  base,
+  srcDir: '.pages',
+  outDir: 'dist',
+  cacheDir: 'node_modules/.cache/vitepress',
+  head: [['link', { rel: 'icon', href: `${base}icon.svg` }]],
+  metaChunk: true,
+  // The search index is one large chunk, which loads only when the search opens.
+  vite: { build: { chunkSizeWarningLimit: 2000 } },
+  // The manual has the reader open nodes on their own machine.
+  ignoreDeadLinks: 'localhostLinks',
+  markdown: {
+    attrs: { disable: true },
+    anchor: { slugify },
+    languageAlias: { caddyfile: 'nginx' },
+  },
+  themeConfig: {
+    logo: '/icon.svg',
+    nav: [
+      { text: 'Get started', link: '/docs/start' },
+      { text: 'Contents', link: '/docs/README' },
+    ],
+    sidebar,
+    outline: [2, 3],
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        miniSearch: { options: { tokenize }, searchOptions: { combineWith: 'AND', boostDocument } },
+        // The index repeats the titles of all pages, and the changelog their subjects.
+        _render: (markdown, env, renderer) => {
+          const html = renderer.render(markdown, env)
+          const isLeftOut = /^(docs\/README|CHANGELOG)\.md$/.test(env.relativePath)
+          return isLeftOut || env.frontmatter?.search === false ? '' : html
+        },
+      },
+    },
+  },
+})
