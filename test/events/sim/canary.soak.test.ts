@@ -6,8 +6,10 @@ import { AnswerCheck } from '../../../src/events/peers/identity.ts'
 import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storage.ts'
 import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
 import { Nodes } from '../../../src/events/reading/nodes.ts'
+import { Notes } from '../../../src/events/consumers/notes.ts'
 import { Progress } from '../../../src/events/consumers/progress.ts'
 import { ProgressCopy } from '../../../src/events/consumers/progress-copy.ts'
+import { FIRST_RUN, parseName } from '../../../src/events/consumers/runs.ts'
 import { Share } from '../../../src/events/consumers/share.ts'
 import { SharedDelivery } from '../../../src/events/consumers/shared-delivery.ts'
 import { AntiEntropy } from '../../../src/events/repair/anti-entropy.ts'
@@ -16,6 +18,7 @@ import { AgeingScenario } from './ageing.ts'
 import { ConsumingScenario } from './consuming.ts'
 import { MaintenanceScenario } from './maintenance.ts'
 import { OutageScenario } from './outage.ts'
+import { PostingScenario } from './posting.ts'
 import { EventsScenario } from './scenario.ts'
 import { SharingScenario } from './sharing.ts'
 
@@ -174,6 +177,57 @@ test('a member that keeps its slots while it is cut off is detected', async () =
 test('a shared consumer that pauses without a finding is detected', async () => {
   vi.spyOn(Share.prototype, 'status', 'get').mockReturnValue({ share: 1 })
   expect(await shared()).toContain('waits without a finding')
+})
+
+const posting = () =>
+  firstFault(
+    Array.from({ length: 60 }, (_, at) => at + 1),
+    (seed) => new PostingScenario(seed).run(),
+  )
+
+test('a dead letter that is saved on one disk only is detected', async () => {
+  const save: ProgressCopy['save'] = Reflect.get(ProgressCopy.prototype, 'save')
+  vi.spyOn(ProgressCopy.prototype, 'save').mockImplementation(function (this: ProgressCopy, keys) {
+    const isDeadLetter = parseName(this.name).run === undefined && /\/dead\/.*[^/]$/.test(keys[0]!)
+    return isDeadLetter ? this.progress.add(keys, []) : save.call(this, keys)
+  })
+  expect(await posting()).toMatch(/the dead letter \w+ is lost/)
+})
+
+test('an outage that makes dead letters is detected', async () => {
+  const start: Coordinator['consumeByUrl'] = Reflect.get(Coordinator.prototype, 'consumeByUrl')
+  vi.spyOn(Coordinator.prototype, 'consumeByUrl').mockImplementation(function (
+    this: Coordinator,
+    name,
+    options,
+  ) {
+    start.call(this, name, { ...options, deadLetterOn: [422, 500] })
+  })
+  expect(await posting()).toContain('is a dead letter, and was not refused')
+})
+
+test('a settled dead letter that opens again is detected', async () => {
+  vi.spyOn(Notes.prototype, 'settle').mockResolvedValue()
+  expect(await posting()).toContain('is open again')
+})
+
+test('a reset that sends nothing again is detected', async () => {
+  const reset: Notes['reset'] = Reflect.get(Notes.prototype, 'reset')
+  vi.spyOn(Notes.prototype, 'reset').mockImplementation(function (this: Notes, from) {
+    return reset.call(this, from || '20260101T000500000000000000')
+  })
+  expect(await posting()).toMatch(/has not reached the receiver in run|neither delivered nor/)
+})
+
+test('a member that starts without asking for the latest run is detected', async () => {
+  const currentRun: Notes['currentRun'] = Reflect.get(Notes.prototype, 'currentRun')
+  const asked = new WeakSet<Notes>()
+  vi.spyOn(Notes.prototype, 'currentRun').mockImplementation(async function (this: Notes) {
+    if (asked.has(this)) return currentRun.call(this)
+    asked.add(this)
+    return FIRST_RUN
+  })
+  expect(await posting()).toContain('a reset is undone')
 })
 
 const inOutage = () => firstFault([1, 2, 3], (seed) => new OutageScenario(seed).run())
