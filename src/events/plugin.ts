@@ -12,11 +12,22 @@ export type { UrlConsumerOptions } from './server/table.ts'
 export const events: Plugin = {
   fromCommand(given) {
     if (!given.events && !hasConsumers(given)) return given
-    return { ...withSharing(given), cluster: { advertise: given.advertise, ...given.cluster } }
+    // A lone node keeps events for its consumers.
+    const events = given.events ?? (given.cluster ? undefined : {})
+    return {
+      ...withSharing(given),
+      events,
+      cluster: { advertise: given.advertise, ...given.cluster },
+    }
   },
   options: eventOptions,
   adjust(all) {
     if (all.events === undefined && !hasConsumers(all)) return all
+    // The default of one replica would hardly be that of the other members.
+    if (all.events === undefined && all.cluster !== undefined) {
+      const why = "this member keeps no events; give it the cluster's 'replicationFactor'"
+      throw skerryError('OPTION_INVALID', 'consumers', 'used', why)
+    }
     const { events = {}, cluster = {} } = all
     const files = Object.values(all.consumers).flatMap((one) => [one.secretFile, one.headersFile])
     const privatePaths = [...all.privatePaths, events.exportDirectory, ...files]

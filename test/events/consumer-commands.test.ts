@@ -61,13 +61,19 @@ test('a lone node posts signed events without a worker, and the commands manage 
   }
 })
 
+test('the commands say so if a node keeps no events', async () => {
+  const { stderr } = await skerry(await runningNode(), 'events consumers')
+  expect(stderr).toContain('keeps no events, or has version 0.7.0')
+})
+
 test('a consumer is shared by default only with the option `cluster`, also under `skerry serve`', () => {
   const consumers = { billing: { url: 'http://127.0.0.1:1', secretFile: 'secret' } }
   for (const convert of [(given: object) => given, nodeOptions]) {
     const isShared = (more: object) =>
       resolveOptions(convert({ consumers, ...more })).consumers['billing']!.shared
-    const given = [{}, { events: {} }, { cluster: {} }]
+    const given = [{}, { events: {} }, { events: {}, cluster: {} }]
     expect(given.map(isShared)).toEqual([false, false, true])
+    expect(() => isShared({ cluster: {} })).toThrow('this member keeps no events')
   }
 })
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { type Message, ResponseError } from '../../src/core/receiver.ts'
 import { sleep } from '../../src/core/sleep.ts'
-import { notesName } from '../../src/events/consumers/runs.ts'
+import { FIRST_RUN, notesName, runAfter, runName } from '../../src/events/consumers/runs.ts'
 import type { UrlOptions } from '../../src/events/consumers/url-consumer.ts'
 import { wallMs } from '../../src/events/log/key.ts'
 import type { CoordinatorOptions } from '../../src/events/options.ts'
@@ -264,8 +264,6 @@ test.each([true, false])(
     expect([handled.at(-1), state.most, deadLetter.mock.calls.length]).toEqual([bad, 1, 1])
     expect(consumer.status()).toMatchObject({ deadLetters: 1, openDeadLetters: 0 })
     expect(diagnoseEvents('a1', site.at('a1').status(), wallMs(env)).findings).toEqual([])
-    await env.pass(consumer.close())
-    expect(() => site.at('a1').deadLetterQueue('totals')).toThrow('runs no consumer')
   },
 )
 
@@ -280,4 +278,36 @@ test('a program that takes over the name of a reset consumer loses no dead lette
   const consumer = site.at('a1').consume('billing', () => Promise.reject(new Error('no')), options)
   await env.advance(5_000)
   expect(consumer.status().stuck).toMatchObject({ key })
+})
+
+test("a stopped consumer's dead letters stay a finding, and can be discarded but not replayed", async () => {
+  const { site, env } = await group()
+  const [key] = await site.put('a1', 1)
+  const options = { keepDeadLetters: true, maxAttempts: 1 }
+  site.at('a1').consume('nightly', () => Promise.reject(new Error('no')), options)
+  await env.advance(1_000)
+  const node = await env.pass(site.start('a1'))
+  const findings = async () => {
+    await env.advance(11_000)
+    return diagnoseEvents('a1', node.status(), wallMs(env)).findings
+  }
+  expect(await findings()).toMatchObject([{ command: 'skerry events dead-letters nightly' }])
+  const left = [{ key, why: 'the consumer does not run on this node' }]
+  expect(await env.pass(node.deadLetterQueue('nightly').replay())).toEqual({ settled: 0, left })
+  await env.pass(node.deadLetterQueue('nightly').discard())
+  expect(await findings()).toEqual([])
+  expect(() => node.deadLetterQueue('other')).toThrow("runs no consumer 'other'")
+})
+
+test('the notes and runs that a member on 0.7.0 lists show as one stopped consumer', async () => {
+  const { site, env } = await group()
+  const run = runAfter(FIRST_RUN, '')
+  const names = ['billing', runName('billing', run), notesName('billing')]
+  const stoppedConsumers = names.map((name, lagMs) => ({ name, lagMs }))
+  const page = await site.log('a2').rangeReplicas({ from: '', limit: 1 })
+  vi.spyOn(site.log('a2'), 'rangeReplicas').mockResolvedValue({ ...page, stoppedConsumers })
+  await env.pass(site.at('a1').askPeers(1_000))
+  expect(site.at('a1').status().stoppedConsumers).toEqual([
+    { name: 'billing', lagMs: 1, node: 'a2' },
+  ])
 })

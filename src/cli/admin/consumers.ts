@@ -28,7 +28,7 @@ export function addConsumers(add: (usage: string, description: string) => Comman
 }
 
 async function list(flags: Flags): Promise<void> {
-  const text = await new Remote(flags).text('GET', ROUTE)
+  const text = await remoteOf(flags).text('GET', ROUTE)
   if (flags.json) return printData(text)
   const known = JSON.parse(text) as KnownConsumers & { id: string }
   const rows = consumerRows(known.id, known).map((row) => {
@@ -49,7 +49,7 @@ async function reset(name: string, flags: Flags & { readonly from: string }): Pr
 
 async function deadLetters(name: string, flags: Flags): Promise<void> {
   const target = withQuery(`${ROUTE}/dead-letters`, { name })
-  const text = await new Remote(flags).text('GET', target, { unhurried: true })
+  const text = await remoteOf(flags).text('GET', target, { unhurried: true })
   if (flags.json) return printData(text)
   await printLetters((JSON.parse(text) as { deadLetters: DeadLetter[] }).deadLetters)
 }
@@ -81,8 +81,12 @@ async function forget(name: string, flags: Flags): Promise<void> {
   )
 }
 
+function remoteOf(flags: Flags): Remote {
+  return new Remote(flags, { missing: (url) => skerryError('CONSUMERS_ABSENT', url) })
+}
+
 function post(flags: Flags, request: object): Promise<string> {
-  return new Remote(flags).text('POST', ROUTE, { body: JSON.stringify(request), unhurried: true })
+  return remoteOf(flags).text('POST', ROUTE, { body: JSON.stringify(request), unhurried: true })
 }
 
 async function printLetters(letters: readonly DeadLetter[]): Promise<void> {

@@ -19,6 +19,11 @@ export const commandErrors = {
       `the node at ${excerpt(url)} ${part === 'cluster' ? 'is in no cluster' : 'keeps no events'}; ` +
       `start it with ${flag}, or name another with --url`,
   },
+  CONSUMERS_ABSENT: {
+    status: 404,
+    message: (url: string) =>
+      `the node at ${excerpt(url)} keeps no events, or has version 0.7.0 or older; name another with --url`,
+  },
   ACCOUNTS_ABSENT: {
     status: 404,
     message: (url: string) =>

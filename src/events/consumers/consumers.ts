@@ -9,7 +9,7 @@ import { DeadLetterQueue } from './dead-letter-queue.ts'
 import type { ClaimedText, Delivery } from './delivery.ts'
 import { type DispatchOptions, parsed, type TextHandler } from './dispatcher.ts'
 import type { ConsumerHost } from './host.ts'
-import { localNoteStore, Notes } from './notes.ts'
+import { hasNotes, localNoteStore, Notes } from './notes.ts'
 import {
   BATCH_SIZE,
   type BatchHandler,
@@ -81,8 +81,8 @@ export class Consumers {
     const given = { ...options, batchSize, isOutage: undefined }
     if (!options.keepDeadLetters) return this.#beginRun(name, FIRST_RUN, handle, given)
     const notes = this.#openNotes(name, options.worker !== undefined)
-    const replay = (event: ClaimedText) => handle([event])
-    const queue = new DeadLetterQueue({ ...this.#host, notes, replay, isOutage: () => false }, name)
+    const redeliver = (event: ClaimedText) => handle([event])
+    const queue = new DeadLetterQueue({ ...this.#host, notes, redeliver }, name)
     this.#queues.set(name, queue)
     const deadLetter: DispatchOptions['deadLetter'] = async (event, error) => {
       await queue.add(event.key, error)
@@ -128,11 +128,21 @@ export class Consumers {
     return consumer
   }
 
-  /** @throws SKERRY_EVENTS_CONSUMER_UNKNOWN */
+  /**
+   * Returns the dead letters of a consumer. Those of a stopped one can be listed and discarded, but not replayed.
+   * @throws SKERRY_EVENTS_CONSUMER_UNKNOWN
+   */
   deadLettersOf(name: string): DeadLetterQueue {
-    const queue = this.#queues.get(name)
-    if (!queue) throw skerryError('EVENTS_CONSUMER_UNKNOWN', name, "has a URL or 'keepDeadLetters'")
-    return queue
+    const { records } = this.#host
+    const running = this.#queues.get(name)
+    if (running) return running
+    const stored = notesName(name)
+    if (!hasNotes(records, name) || this.#forgetting.has(stored))
+      throw skerryError('EVENTS_CONSUMER_UNKNOWN', name, "has a URL or 'keepDeadLetters'")
+    const store = this.#copies.has(stored)
+      ? this.#copies.open(stored)
+      : localNoteStore(records, stored)
+    return new DeadLetterQueue({ ...this.#host, notes: new Notes(name, store) }, name)
   }
 
   #openNotes(name: string, isShared: boolean): Notes {

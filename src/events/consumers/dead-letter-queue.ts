@@ -27,10 +27,10 @@ export interface QueueHost extends Pick<
   'env' | 'records' | 'getText' | 'start' | 'failed' | 'runInBackground'
 > {
   readonly notes: Notes
-  /** Delivers a dead letter again. */
-  replay(event: StoredText): unknown
-  /** True for an error of `replay` that the event has not caused. */
-  isOutage(error: unknown): boolean
+  /** Delivers a dead letter again. Without it, the queue is that of a stopped consumer, and starts no timer. */
+  readonly redeliver?: (event: StoredText) => unknown
+  /** True for an error of `redeliver` that the event has not caused. */
+  readonly isOutage?: (error: unknown) => boolean
 }
 
 const COUNT_MS = 10_000
@@ -61,7 +61,8 @@ export class DeadLetterQueue {
         if (!this.#isClosed) host.failed(error)
       }),
     )
-    this.countSoon()
+    if (host.redeliver) this.countSoon()
+    else this.#isClosed = true
   }
 
   get size(): number {
@@ -113,7 +114,7 @@ export class DeadLetterQueue {
           why ??= await this.#deliver(key)
         } catch (error) {
           why = messageOf(error)
-          if (this.#isClosed || this.#host.isOutage(error)) outage = `not tried, since ${why}`
+          if (this.#isClosed || this.#host.isOutage?.(error)) outage = `not tried, since ${why}`
         }
         if (why === undefined) await this.#host.notes.settle(letters)
         else left.push({ key, why })
@@ -141,8 +142,9 @@ export class DeadLetterQueue {
     if (text === undefined)
       return key < this.#host.start() ? 'the event has expired' : 'no member has the event'
     await this.#inTurn(() => {
-      if (this.#isClosed) throw new Error('the consumer has stopped')
-      return this.#host.replay({ key, text })
+      const { redeliver } = this.#host
+      if (this.#isClosed || !redeliver) throw new Error('the consumer does not run on this node')
+      return redeliver({ key, text })
     })
     return undefined
   }

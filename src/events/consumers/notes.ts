@@ -1,8 +1,9 @@
 import { skerryError } from '../../core/errors.ts'
 import { type Records, segment, unsegment } from '../log/records.ts'
 import { Progress } from './progress.ts'
-import { FIRST_RUN, runAfter, type RunId } from './runs.ts'
+import { FIRST_RUN, notesName, runAfter, type RunId } from './runs.ts'
 import { lower } from './share.ts'
+import { progressKeys } from './unread.ts'
 
 /** Where notes are kept: on a majority of the members, or for an unshared consumer on this disk alone. */
 export interface NoteStore {
@@ -28,6 +29,10 @@ const MAX_WHY = 160
 const lettersOf = (run: RunId): string => `${PREFIX}${run}/dead/`
 const resetOf = (run: RunId): string => `${PREFIX}${run}/reset`
 const runOf = (note: string): RunId => note.slice(PREFIX.length, note.indexOf('/'))
+
+export function hasNotes(records: Records, name: string): boolean {
+  return records.latest(progressKeys(notesName(name)).position) !== undefined
+}
 
 export function localNoteStore(records: Records, name: string): NoteStore {
   const progress = new Progress(records, name)

@@ -4,8 +4,9 @@ import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
 import type { Records } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import { lastDeadLetterOf } from './dead-letters.ts'
+import { hasNotes, localNoteStore, Notes } from './notes.ts'
 import { Progress } from './progress.ts'
-import { latestRuns, parseName } from './runs.ts'
+import { latestRuns, notesName, parseName } from './runs.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
 import { namesWithProgress } from './unread.ts'
 
@@ -25,6 +26,7 @@ interface Measured {
   /** The key of the consumer's next event, if one waits. */
   next?: string | undefined
   lastDeadLetter?: ConsumerStatus['lastDeadLetter']
+  openDeadLetters?: number
 }
 
 const MEASURE_MS = 10_000
@@ -48,9 +50,15 @@ export class StoppedConsumers {
 
   get status(): ConsumerStatus[] {
     const nowMs = wallMs(this.#host.env)
-    const stored = [...this.#waiting].map(([name, { next = '', lastDeadLetter }]) => {
+    const stored = [...this.#waiting].map(([name, measured]) => {
+      const { next = '', lastDeadLetter, openDeadLetters = 0 } = measured
       const lagMs = Math.max(0, nowMs - (keyTimeMs(next) ?? nowMs))
-      return { name, lagMs, ...(lastDeadLetter && { lastDeadLetter }) }
+      return {
+        name,
+        lagMs,
+        ...(lastDeadLetter && { lastDeadLetter }),
+        ...(openDeadLetters > 0 && { openDeadLetters }),
+      }
     })
     return latestRuns(stored).filter(({ name }) => !this.#isInUse(name))
   }
@@ -91,12 +99,20 @@ export class StoppedConsumers {
     for (const [name, waiting] of this.#waiting) {
       if (this.#isClosed) return
       waiting.lastDeadLetter = lastDeadLetterOf(this.#host.records, name)
+      waiting.openDeadLetters = await this.#countDeadLetters(parseName(name).name)
       const { next } = waiting
       // Other members may have handled the next event of a shared consumer since.
       const isValid = next !== undefined && next >= this.#host.start() && !this.#host.isShared(name)
       const known = isValid ? next : undefined
       waiting.next = (await this.#findNext(name, known)) ?? known
     }
+  }
+
+  async #countDeadLetters(name: string): Promise<number> {
+    const { records } = this.#host
+    if (!hasNotes(records, name)) return 0
+    const letters = await new Notes(name, localNoteStore(records, notesName(name))).openLetters()
+    return new Set(letters.map(({ key }) => key)).size
   }
 
   /** Finds the first unhandled event after the newest handled one. Any earlier one would take a scan of all keys. */

@@ -27,7 +27,7 @@ export interface UrlOptions extends Pick<
   send(message: Message): Promise<void>
 }
 
-export interface UrlHost extends Omit<ConsumerHost, 'replay'> {
+export interface UrlHost extends ConsumerHost {
   readonly notes: Notes
   begin(
     run: RunId,
@@ -78,8 +78,8 @@ export class UrlConsumer {
     this.#options = options
     this.#stall = new Stall(host.env)
     this.#idleSince = host.env.monotonicMs()
-    const replay = (event: StoredText) => this.#send([event], ',"replay":true')
-    this.queue = new DeadLetterQueue({ ...host, replay, isOutage: this.#isOutage }, name)
+    const redeliver = (event: StoredText) => this.#send([event], ',"replay":true')
+    this.queue = new DeadLetterQueue({ ...host, redeliver, isOutage: this.#isOutage }, name)
     // The period is random, since members that delete the same progress at once refuse each other.
     const forgetMs = FORGET_MS * (0.5 + host.env.random())
     this.#forgetting = new PeriodicTask(host.env, forgetMs, () => this.#forgetEarlierRuns())

@@ -30,7 +30,7 @@ export function diagnoseEvents(
   for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
   for (const one of [...(status.peerConsumers ?? []), ...(status.stoppedConsumers ?? [])])
     findings.push(...consuming(one.node, one, nowMs))
-  findings.push(...openDeadLetters([...(status.consumers ?? []), ...(status.peerConsumers ?? [])]))
+  findings.push(...deadLetterFindings(status))
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -175,12 +175,15 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
   return findings
 }
 
-/** Members of a shared consumer count the same dead letters, so the first one that runs it speaks for all. */
-function openDeadLetters(consumers: readonly ConsumerStatus[]): Finding[] {
-  const first = consumers.filter(
-    (one, at) => !one.shared || consumers.findIndex(({ name }) => name === one.name) === at,
-  )
-  return first
+/** Members of a shared consumer count the same dead letters, so the first speaks for all. One that runs it knows best. */
+function deadLetterFindings(status: CoordinatorStatus): Finding[] {
+  const { consumers = [], peerConsumers = [], stoppedConsumers = [] } = status
+  const running = [...consumers, ...peerConsumers]
+  const all = [...running, ...stoppedConsumers]
+  const isUnshared = (one: ConsumerStatus) => running.includes(one) && !one.shared
+  const kept = all.filter(({ openDeadLetters }) => openDeadLetters !== undefined)
+  return kept
+    .filter((one) => isUnshared(one) || one === kept.find(({ name }) => name === one.name))
     .filter(({ openDeadLetters = 0 }) => openDeadLetters > 0)
     .map(({ name, openDeadLetters = 0 }) => ({
       kind: 'dead-letters',
