@@ -1,7 +1,7 @@
 /**
  * What does a region cost? Two servers share a store on PostgreSQL. Each shop has a token and a key of its own, and
  * is linked over a real socket. The shops share one process, keep their data in memory, and serve no HTTP.
- * Prints the table of docs/operate/sizing.md, and with `--write` puts it there. `SHOPS=50,500` are the sizes.
+ * Prints the table of docs/operate/regions.md, and with `--write` puts it there. `SHOPS=50,500` are the sizes.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { cpus, loadavg, tmpdir } from 'node:os'
@@ -17,7 +17,7 @@ import { cpuSeconds, heldBytes } from './lib/process.ts'
 import { leads, openShop, post, priceEverywhere, type Shop, writeTokens } from './lib/region.ts'
 
 const SIZES = (process.env['SHOPS'] ?? '50,500').split(',').map(Number)
-const PAGE = new URL('../docs/operate/sizing.md', import.meta.url)
+const PAGE = new URL('../docs/operate/regions.md', import.meta.url)
 const LIMIT_MS = 600_000
 
 /** The sales that each shop brings to its first link, and the prices that it gets then. */

@@ -1,4 +1,4 @@
-# Three nodes that stay in sync as equals. docs/operate/deploy.md has the commands.
+# Three nodes that stay in sync as equals. docs/operate/fleet-deploy.md has the commands.
 apiVersion: v1
 kind: Service
 metadata:

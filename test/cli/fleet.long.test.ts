@@ -9,7 +9,14 @@ import { read } from '../repo/sources.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
 
-const page = read('docs/operate.md') + read('docs/operate/backup.md') + read('docs/sync.md')
+const page = [
+  'docs/operate/fleet.md',
+  'docs/operate/fleet-history.md',
+  'docs/operate/backup.md',
+  'docs/sync.md',
+]
+  .map((path) => read(path))
+  .join('')
 
 /** The config files for shops that share everything: that of the office, and that of a shop. */
 const [officeJson, shopJson] = Array.from(

@@ -71,7 +71,7 @@ test('an office on an empty directory is not well until the operator accepts its
   await office.saysSoon(ALL_IS_WELL)
   await office.start(scratchDir())
   await office.saysSoon(/shop7 keeps 1 change/)
-  for (const [, command] of read('docs/operate/backup.md').matchAll(
+  for (const [, command] of read('docs/operate/fleet-restore.md').matchAll(
     /^skerry (recover --from .*)$/gm,
   ))
     expect(await office.ask(...command!.split(' '))).toMatchObject({ code: 0 })

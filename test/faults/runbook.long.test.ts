@@ -34,15 +34,27 @@ async function complete(node: Server, count = 2): Promise<void> {
   await expect.poll(async () => (await listed(node)).length).toBe(count)
 }
 
+function partsOf(name: string): string[] {
+  const page = readFileSync(new URL(`../../docs/operate/${name}.md`, import.meta.url), 'utf8')
+  return Array.from(page.matchAll(/^## (.*)$/gm), ([, title]) => title!)
+}
+
 test('each part of the runbook is rehearsed', () => {
-  const page = readFileSync(new URL('../../docs/operate/runbook.md', import.meta.url), 'utf8')
-  expect([...page.matchAll(/^## (.*)$/gm)].map(([, title]) => title)).toEqual([
+  expect(partsOf('runbook')).toEqual([
     // The table of findings is tried in test/features/status.
-    ...['Findings', 'The disk is full', 'The disk fails', 'Data on the disk is damaged'],
-    ...['The node is lost', 'The leader is lost'],
-    // This part is tried in test/cli/restore-evicted.long.test.ts.
+    'Findings',
+    'The disk is full',
+    'The disk fails',
+    'Data on the disk is damaged',
+    'A mistaken delete or import',
+  ])
+  expect(partsOf('fleet-restore')).toEqual([
+    "A shop's node is lost",
+    'The leader is lost',
+    'Restore a backup',
+    // These parts are tried in test/cli/recover.test.ts and test/cli/restore-evicted.long.test.ts.
+    'Recover pulled entries',
     'Evicted entries are missing',
-    ...['A mistaken delete or import', 'Restoring a backup'],
   ])
 })
 
@@ -56,7 +68,7 @@ test('Data on the disk is damaged: a node that does not start is back once its d
   await complete(await served(options))
 })
 
-test('The node is lost: with its id and an empty directory it fetches all that its leader has', async () => {
+test("A shop's node is lost: with its id and an empty directory it fetches all that its leader has", async () => {
   const { root, leader, node } = await fleet()
   await node.close()
   const again = await served({ id: 'south', data: join(root, 'new'), leader: leader.url })

@@ -53,9 +53,9 @@ export const RUN_ELSEWHERE = [
     'recover --devices',
     'test/server/devices/recovery/recovery.long.test.ts',
   ],
-  ['docs/operate/backup.md', 'recover --from', 'test/cli/recover.test.ts'],
+  ['docs/operate/fleet-restore.md', 'recover --from', 'test/cli/recover.test.ts'],
   ['docs/operate/backup.md', '--encrypt-to', 'test/cli/age.long.test.ts'],
-  ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
+  ['docs/operate/fleet.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
   ['docs/users.md', 'client.signIn', 'test/features/users/client.test.ts'],
@@ -88,7 +88,7 @@ export const NOT_RUN = [
   ['docs/operate/deploy.md', 'systemctl', 'needs root and systemd'],
   ['docs/operate/deploy.md', 'docker compose', 'needs a Docker engine'],
   ['docs/operate/production.md', 'docker compose', 'needs a Docker engine'],
-  ['docs/operate/deploy.md', 'kubectl', 'needs Kubernetes'],
+  ['docs/operate/fleet-deploy.md', 'kubectl', 'needs Kubernetes'],
 ] as const
 
 export function isNamed({ page, code }: Block, [where, text]: readonly [string, string, string]) {

@@ -27,8 +27,8 @@ skerry() {
 
 /** The files that the reader brings. */
 const FILES = {
-  'prices.csv': 'id,price\nmug,4.90\n',
-  'articles.csv': 'id,name,price\nmug,Mug,4.50\n',
+  'priorities.csv': 'id,priority\nfont,1\n',
+  'tasks.csv': 'id,title,priority\nfont,Pick a font,2\n',
   'dist/index.html': '<!doctype html><title>Till</title>',
   'door.jpg': 'a photo',
   'main.js': "import { createServer } from 'skerry'\nconsole.log(createServer)",
@@ -42,8 +42,8 @@ async function prepare({ code, dir, node }: Scene): Promise<Record<string, strin
   mkdirSync(join(dir, 'dist'))
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(dir, name), text)
   await node.state.set('prices/lamp', 12)
-  await node.state.set('docs/plan', 'first')
-  const { version } = await node.state.set('docs/plan', 'second')
+  await node.state.set('tasks/logo', { title: 'Draw a logo' })
+  const { version } = await node.state.set('tasks/logo', { title: 'Draw the logo' })
   await node.state.set('settings/till', { version: 12 })
   for (const id of code.match(/(?<=forget )\w+|\bshop[12]\b|skerry-data/g) ?? []) {
     const peer = await runningNode({ id, leader: node.url, memory: false, data: join(dir, id) })

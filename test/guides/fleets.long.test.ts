@@ -11,10 +11,7 @@ const TIMEOUT = { timeout: 120_000 }
 const CHECKLIST = 'docs/guides/checklist.md'
 const WORKERS = 'docs/guides/workers.md'
 const METERS = 'docs/guides/meters.md'
-const TWO_TILLS = 'docs/guides/two-tills.md'
-const guides = FLEET_GUIDES.filter(
-  (path) => ![CHECKLIST, WORKERS, METERS, TWO_TILLS].includes(path),
-)
+const guides = FLEET_GUIDES.filter((path) => ![CHECKLIST, WORKERS, METERS].includes(path))
 
 test.each(guides)('%s does what it says', TIMEOUT, (path) => follow(path))
 
@@ -58,32 +55,4 @@ test(`${CHECKLIST} does what it says`, TIMEOUT, async (context) => {
   }
   await follow(CHECKLIST, async (step, reader) => does[step]?.(reader))
   expect(browser.failures).toEqual([])
-})
-
-test(`${TWO_TILLS} does what it says`, TIMEOUT, async (context) => {
-  const why = whyNoChromium()
-  if (why !== undefined) context.skip(why)
-  const browsers = [await Browser.open(), await Browser.open()]
-  let tills: Page[] = []
-  const shown = () => Promise.all(tills.map((page) => page.getByRole('status').textContent()))
-  const show = (...texts: string[]) => expect.poll(shown).toEqual(texts)
-  const work = async (page: Page, field: string, value: string) => {
-    await page.getByLabel(field).fill(value)
-    await page.getByLabel(field).press('Enter')
-    await page.getByRole('button', { name: 'Sell one' }).click()
-  }
-  const does: Record<number, (reader: Reader) => Promise<void>> = {
-    2: async ({ ports }) => {
-      tills = await Promise.all(browsers.map((each) => each.visit(`http://127.0.0.1:${ports[0]}`)))
-      await show('20 €, shelf A1, 10 left', '20 €, shelf A1, 10 left')
-    },
-    3: async () => {
-      await work(tills[0]!, 'Price', '25')
-      await work(tills[1]!, 'Shelf', 'B2')
-      await show('25 €, shelf A1, 9 left', '20 €, shelf B2, 9 left')
-    },
-    4: () => show('25 €, shelf B2, 8 left', '25 €, shelf B2, 8 left'),
-  }
-  await follow(TWO_TILLS, async (step, reader) => does[step]?.(reader))
-  expect(browsers.flatMap(({ failures }) => failures)).toEqual([])
 })

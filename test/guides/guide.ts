@@ -22,14 +22,9 @@ export const GUIDES = [
 /**
  * The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own.
  */
-export const FLEET_GUIDES = [
-  'checklist',
-  'device-fleet',
-  'event-log',
-  'meters',
-  'two-tills',
-  'workers',
-].map((name) => `docs/guides/${name}.md`)
+export const FLEET_GUIDES = ['checklist', 'device-fleet', 'event-log', 'meters', 'workers'].map(
+  (name) => `docs/guides/${name}.md`,
+)
 
 /** A file that the reader saves: its name stands in the paragraph before it. */
 export const FILE = /\bas `([\w.-]+)`(?:(?!\n\n).)*\n\n```\w+\n(.*?)^```$/gms

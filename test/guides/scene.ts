@@ -54,7 +54,7 @@ async function sceneOf(printed: string, database = ''): Promise<Scene> {
   const dir = project()
   const hasCluster = /cluster|events/.test(printed)
   const node = await runningNode({
-    ...{ id: 'node-1', history: { 'docs/*': 10 } },
+    ...{ id: 'node-1', history: { 'tasks/*': 10 } },
     ...(printed.includes(', claim, ') && { actions: { 'claim/*': claim } }),
     ...(hasCluster
       ? { events: { ...PATIENT, closeGraceMs: 120_000 } }

@@ -45,7 +45,7 @@ test('clients in Kubernetes reach nodes that are ready, and nodes find each othe
       ?.includes('publishNotReadyAddresses: true')
   expect(early('skerry-clients')).toBe(false)
   expect(early('skerry')).toBe(true)
-  expect(read('docs/operate/deploy.md')).toContain('`http://skerry-clients:8800`')
+  expect(read('docs/operate/fleet-deploy.md')).toContain('`http://skerry-clients:8800`')
 })
 
 test('the printed commands install this version, and CI runs them', () => {

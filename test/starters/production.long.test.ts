@@ -8,7 +8,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { containing } from '../server/logbook.ts'
 import { ChatUser, PATIENCE } from './chat-user.ts'
-import { deploy, hasCaddy, step } from './production.ts'
+import { deploy, hasCaddy, RECOVERY, step } from './production.ts'
 import { signIn } from './project.ts'
 
 shareChromium()
@@ -115,7 +115,7 @@ test(
     for (const user of [ada, bob]) await user.shows(/^Online$/)
     expect(await ada.page.getByLabel('Message').inputValue()).toBe('A draft')
 
-    const { stdout } = await shell(step('skerry recover'))
+    const { stdout } = await shell(RECOVERY)
     expect(stdout).toContain('All is well')
     expect([await stored(crew), await stored(newer)]).toEqual(ledger)
     for (const user of [ada, bob]) {
@@ -186,7 +186,7 @@ test(
     await page.getByText(/^Online$/).waitFor()
     await page.getByText('Of yesterday').waitFor()
     await page.getByText('Of today').waitFor({ state: 'detached' })
-    const { stdout } = await shell(step('skerry recover'))
+    const { stdout } = await shell(RECOVERY)
     expect(stdout).toMatch(/added\s+teams\/design\/tasks\/.*All is well/s)
     await page.getByText('Of today').waitFor()
     expect((await shell('skerry devices')).stdout).toContain('1.0.0')

@@ -17,6 +17,12 @@ const BLOCKS = Array.from(
   ([, code]) => code!,
 )
 
+/** The recovery that the page links to, and the status that it then expects. */
+export const RECOVERY = [
+  ...read('docs/operate/backup.md').match(/^skerry recover --devices.*$/gm)!,
+  'skerry status',
+].join('\n')
+
 const CLI = 'node_modules/.bin/skerry'
 const VENDORED_CLI = 'node vendor/skerry/dist/src/cli/main.js'
 

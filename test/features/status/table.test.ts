@@ -8,10 +8,10 @@ import { root } from '../../repo/sources.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 
-test('the runbook has a remedy for each kind of finding, and for no other', () => {
-  const table = read('docs/operate/runbook.md').split('## Findings')[1]!.split('\n## ')[0]!
-  const rows = table.matchAll(/^\| `([\w-]+)` +\|[^|]+\|[^|]*\w[^|]*\|$/gm)
-  expect(Array.from(rows, ([, kind]) => kind)).toEqual(FINDING_KINDS)
+test('the runbooks have one remedy for each kind of finding, and for no other', () => {
+  const tables = read('docs/operate/runbook.md') + read('docs/operate/fleet-runbook.md')
+  const rows = tables.matchAll(/^\| `([\w-]+)` +\|[^|]+\|[^|]*\w[^|]*\|$/gm)
+  expect(Array.from(rows, ([, kind]) => kind).sort()).toEqual([...FINDING_KINDS].sort())
 })
 
 test.each(FINDING_KINDS)('a finding of the kind %s has an alert', (kind) => {

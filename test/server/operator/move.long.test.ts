@@ -8,7 +8,7 @@ import { read } from '../../repo/sources.ts'
 import { scratchDir, serve, type Serving, SkerryCommand } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 
-const page = read('docs/operate.md')
+const page = read('docs/operate/fleet.md')
 const PATIENCE = { timeout: 60_000 }
 
 /** Runs a command of the page, with the address that a test can use. */
