@@ -1,17 +1,15 @@
-import type { Page } from 'playwright-core'
 import { describe, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { withPostgres } from '../features/postgres/scene.ts'
-import { root } from '../repo/sources.ts'
-import { FLEET_GUIDES, follow, type Reader } from './guide.ts'
+import { FLEET_GUIDES, follow } from './guide.ts'
 
 shareChromium()
 
 const TIMEOUT = { timeout: 120_000 }
-const CHECKLIST = 'docs/guides/checklist.md'
+const OWN_PROJECT = 'docs/guides/own-project.md'
 const WORKERS = 'docs/guides/workers.md'
 const METERS = 'docs/guides/meters.md'
-const guides = FLEET_GUIDES.filter((path) => ![CHECKLIST, WORKERS, METERS].includes(path))
+const guides = FLEET_GUIDES.filter((path) => ![OWN_PROJECT, WORKERS, METERS].includes(path))
 
 test.each(guides)('%s does what it says', TIMEOUT, (path) => follow(path))
 
@@ -23,36 +21,45 @@ describe('on PostgreSQL', () => {
   )
 })
 
-test(`${CHECKLIST} does what it says`, TIMEOUT, async (context) => {
+test(`${OWN_PROJECT} does what it says`, TIMEOUT, async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const browser = await Browser.open()
-  const photo = `${root}docs/story.png`
-  let phone: Page
-  const status = () => phone.getByRole('status').textContent()
-  const showsBoth = (page: Page) => {
-    const both = `document.querySelector(':checked') && document.images[0].naturalWidth > 0`
-    return expect.poll(() => page.evaluate(both)).toBe(true)
-  }
-  /** Actions in the browser, by the number of the command before them. */
-  const does: Record<number, (reader: Reader) => Promise<void>> = {
-    2: async ({ ports }) => {
-      phone = await browser.visit(`http://127.0.0.1:${ports[1]}`)
-      await phone.evaluate('navigator.serviceWorker.ready')
-      await phone.getByLabel('Doors').waitFor()
-    },
-    3: async () => {
-      await expect.poll(status).toBe('offline, 0 to send')
-      await phone.getByLabel('Doors').click()
-      await expect.poll(status).toBe('offline, 1 to send')
-      await phone.getByLabel('Photo').setInputFiles(photo)
-      await expect.poll(status).toBe('offline, 2 to send')
-      await phone.reload()
-      await showsBoth(phone)
-    },
-    4: async ({ ports }) => showsBoth(await browser.visit(`http://127.0.0.1:${ports[0]}`)),
-    5: async ({ run }) => expect(await run(`cmp doors.jpg '${photo}' && echo same`)).toBe('same\n'),
-  }
-  await follow(CHECKLIST, async (step, reader) => does[step]?.(reader))
-  expect(browser.failures).toEqual([])
+  const browsers = [await Browser.open(), await Browser.open()]
+  await follow(OWN_PROJECT, async (step, { ports, run }) => {
+    if (step !== 1) return
+    const url = `http://127.0.0.1:${ports[0]}`
+    await expect.poll(async () => (await fetch(url)).ok).toBe(true)
+    const pages = await Promise.all(browsers.map((each) => each.visit(url)))
+    const shown = (role: 'status' | 'alert' | 'listitem') =>
+      Promise.all(pages.map(async (page) => (await page.getByRole(role).allInnerTexts()).join()))
+    const titles = ['Logo', 'Poster']
+    for (const [index, page] of pages.entries()) {
+      await page.evaluate('navigator.serviceWorker.ready')
+      await page.getByLabel('New task').fill(titles[index]!)
+      await page.getByRole('button', { name: 'Add' }).click()
+    }
+    const waiting = 'Poster: todo Start,Logo: todo Start'
+    await expect.poll(() => shown('listitem')).toEqual([waiting, waiting])
+    await expect.poll(() => shown('status')).toEqual(['online, 0 unsent', 'online, 0 unsent'])
+
+    await run('kill -INT $!; wait')
+    for (const [index, page] of pages.entries()) {
+      await page.reload()
+      await page.getByText(titles[index]!).getByRole('button').click()
+    }
+    const guesses = [
+      'Poster: todo Start,Logo: doing Finish',
+      'Poster: doing Finish,Logo: todo Start',
+    ]
+    await expect.poll(() => shown('listitem')).toEqual(guesses)
+    await expect.poll(() => shown('status')).toEqual(['offline, 1 unsent', 'offline, 1 unsent'])
+
+    await run('node server.js &')
+    await expect
+      .poll(async () => (await shown('alert')).join(''))
+      .toBe('another task is in progress')
+    const winner = guesses[(await shown('alert')).indexOf('')]
+    await expect.poll(() => shown('listitem')).toEqual([winner, winner])
+  })
+  expect(browsers.flatMap(({ failures }) => failures)).toEqual([])
 })

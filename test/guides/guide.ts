@@ -22,7 +22,7 @@ export const GUIDES = [
 /**
  * The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own.
  */
-export const FLEET_GUIDES = ['checklist', 'device-fleet', 'event-log', 'meters', 'workers'].map(
+export const FLEET_GUIDES = ['device-fleet', 'event-log', 'meters', 'own-project', 'workers'].map(
   (name) => `docs/guides/${name}.md`,
 )
 
@@ -72,7 +72,7 @@ function stepsOf(text: string): Step[] {
   const blocks = text.matchAll(/^```bash\n((?!npm ).*?)^```$(?:\n\n```text\n(.*?)^```$)?/gms)
   return Array.from(blocks, ([, command = '', prints]) => ({
     // A node that stays in front has a terminal of its own.
-    command: command.replace(/( serve [^&]*)\n$/, '$1 &\n'),
+    command: command.replace(/( serve [^&]*|^node server\.js)\n$/, '$1 &\n'),
     ...(prints !== undefined && { prints }),
   }))
 }

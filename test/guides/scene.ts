@@ -30,6 +30,13 @@ export const claim: Action<{ task: string }> = {
   },
 }
 
+/** The schema that refuses the form of the page on filters. */
+const TASK = {
+  type: 'object',
+  properties: { helpers: { type: 'array', items: { type: 'string' } } },
+  required: ['title'],
+}
+
 /** Makes a test of each block, with a real PostgreSQL or Redis if it names one. */
 export function testBlocks(blocks: Block[], run: (scene: Scene) => Promise<void>): void {
   const titled = blocks.map(({ place, code }, n) => [`${place} (${n + 1})`, code] as const)
@@ -56,6 +63,7 @@ async function sceneOf(printed: string, database = ''): Promise<Scene> {
   const node = await runningNode({
     ...{ id: 'node-1', history: { 'tasks/*': 10 } },
     ...(printed.includes(', claim, ') && { actions: { 'claim/*': claim } }),
+    ...(printed.includes('error.issues') && { filters: { 'tasks/*': { schema: TASK } } }),
     ...(hasCluster
       ? { events: { ...PATIENT, closeGraceMs: 120_000 } }
       : { memory: false, data: join(dir, 'node') }),

@@ -17,6 +17,7 @@ declare const url: string, token: string, password: string, guest: string
 declare const blob: Blob, image: HTMLImageElement
 interface User { name: string }
 interface Article { name: string; group: string; stock: number }
+interface Task { title: string; status: string; priority: number; due: string; votes: number }
 interface Sale { cents: number }
 declare function render(value: unknown): void
 declare function log(...values: unknown[]): void
