@@ -61,7 +61,7 @@ export const RUN_ELSEWHERE = [
   ['docs/users.md', 'client.signIn', 'test/features/users/client.test.ts'],
   ['docs/operate/shops.md', '--config', 'test/guides/shops.long.test.ts'],
   ['docs/operate/shops.md', 'skerry enroll', 'test/guides/shops.long.test.ts'],
-  ['docs/access.md', '--config website.json', 'test/repo/shops.test.ts'],
+  ['docs/operate/node-tokens.md', '--config website.json', 'test/repo/shops.test.ts'],
 ] as const
 
 /** Blocks that no test runs as printed, and why. Their `skerry` commands are parsed all the same. */

@@ -73,18 +73,18 @@ test(
     let table = ''
     await follow(FEED_GUIDE, async (step, { run }) => {
       if (step !== 10) return
-      expect((await run('cat sales.jsonl')).match(/sales\/\d/g)).toEqual([
-        'sales/2',
-        'sales/1',
-        'sales/3',
+      expect((await run('cat tasks.jsonl')).match(/tasks\/\d/g)).toEqual([
+        'tasks/2',
+        'tasks/1',
+        'tasks/3',
       ])
       await run('kill %1; wait %1')
       await run('skerry serve --memory &')
-      await run(`skerry set sales/9 '{"cents":9}'`)
+      await run(`skerry set tasks/9 '{"votes":9}'`)
       const select = async () =>
-        (table = await run("skerry sql --data books.sqlite --csv 'select * from sales'"))
-      await expect.poll(select).toContain('sales/9')
+        (table = await run("skerry sql --data stats.sqlite --csv 'select * from tasks'"))
+      await expect.poll(select).toContain('tasks/9')
     })
-    expect(table).toBe('path,cents\nsales/9,9\n')
+    expect(table).toBe('path,votes\ntasks/9,9\n')
   },
 )

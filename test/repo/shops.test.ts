@@ -74,10 +74,10 @@ test('docs/operate/shops.md: a shop gets prices, hands in its own sales, and doe
   }
 })
 
-test('docs/access.md: everybody reads what is public, and nobody does more', async () => {
+test('docs/operate/node-tokens.md: everybody reads what is public, and nobody does more', async () => {
   const start = followed()
   const office = await start('docs/operate/shops.md', 'office')
-  const website = await start('docs/access.md', 'website', office)
+  const website = await start('docs/operate/node-tokens.md', 'website', office)
   await office.state.set('public/news', 'open on Sunday')
   await office.state.set('prices/tea', 199)
   await expect.poll(() => statusOf(website, 'public/news')).toBe(200)

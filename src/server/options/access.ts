@@ -29,7 +29,7 @@ export const access = group('Access', {
   },
   secretFile: {
     kind: file,
-    text: '[Secret](access.md#authentication-between-nodes) that the nodes of a cluster share. Links are encrypted and requests signed with it.',
+    text: '[Secret](operate/node-tokens.md) that the nodes of a cluster share. Links are encrypted and requests signed with it.',
   },
   peerTokenFile: { kind: file, text: 'Token to show to leader and peers.' },
   leaderHosts: {
