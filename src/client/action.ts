@@ -62,7 +62,7 @@ interface Definition<Args, Paths, Writes> {
  * })
  */
 export function defineAction<Paths = unknown>() {
-  return <Args, Writes extends readonly WriteOf<Paths>[]>(
+  return <Args, Writes extends readonly WriteOf<Paths>[] = readonly WriteOf<Paths>[]>(
     action: Definition<Args, Paths, Writes> & NoInfer<Without<MisspeltIn<Paths, Writes[number]>>>,
   ): Action<Args, Paths> => action
 }

@@ -222,6 +222,7 @@ export function mistakenActions() {
   const define = defineAction<Paths>()
   const path = `companies/${company}/bookings/${id}` as const
   define({ run: () => [] })
+  define<{ days: number }>({ run: (_read, { days }) => [{ op: 'patch', path, data: { days } }] })
   define({ run: async () => [id].map(() => ({ op: 'patch', path, data: { days: 1, note: '' } })) })
   // @ts-expect-error -- a misspelt field beside a right one
   define({ run: async (_read) => [{ op: 'patch', path, data: { days: 1, noet: '' } }] })
