@@ -1,7 +1,6 @@
 // The rules of the business. A device runs them to show their result at once, and the node decides.
 import { type ActionCall, type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
-import { z } from 'zod'
-import { Id, type Paths, Request } from './schema.ts'
+import { Call, type Paths, Request } from './schema.ts'
 
 const DAY_MS = 86_400_000
 
@@ -15,7 +14,7 @@ export const book = action({
   async run(read, { id, customer, item, from, to }, call) {
     const at = `companies/${companyOf(call)}` as const
     if (await read.get(`${at}/bookings/${id}`)) call.refuse('this id is taken')
-    if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('the customer was removed')
+    if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('there is no such customer')
     const { data } = (await read.get(`${at}/items/${item}`)) ?? call.refuse('there is no such item')
     const where = { item, from: { lte: to }, to: { gte: from } }
     const [clash] = await read.list(`${at}/bookings/*`, { where, limit: 1 })
@@ -27,7 +26,7 @@ export const book = action({
 })
 
 export const cancel = action({
-  schema: z.object({ id: Id }),
+  schema: Call,
   async run(read, { id }, call) {
     const booking = await read.get(`companies/${companyOf(call)}/bookings/${id}`)
     if (booking?.data.isInvoiced) call.refuse('the booking has an invoice')
@@ -36,14 +35,14 @@ export const cancel = action({
 })
 
 export const invoice = action({
-  schema: z.object({ id: Id }),
+  schema: Call,
   run: async (read, { id }, call) =>
     (await invoiceWrites(read, companyOf(call), id)) ??
     call.refuse('the booking was cancelled, or has an invoice'),
 })
 
 export const removeCustomer = action({
-  schema: z.object({ id: Id }),
+  schema: Call,
   async run(read, { id }, call) {
     const at = `companies/${companyOf(call)}` as const
     const { count } = await read.count(`${at}/bookings/*`, { where: { customer: id } })

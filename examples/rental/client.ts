@@ -17,6 +17,19 @@ export const client = connect<Paths>(location.origin, {
   onToken: ({ token }) => localStorage.setItem('token', token),
 })
 
+export async function signOut() {
+  const { pending, refused } = client.sync.state
+  if (pending + refused.length > 0) throw new Error('some changes exist only on this device')
+  await client.erase()
+  localStorage.removeItem('token')
+  location.reload()
+}
+
+// A sign-out in another tab has closed this client too.
+addEventListener('storage', () => {
+  if (!localStorage.token) location.reload()
+})
+
 function collectionOf<Row extends { path: string }>(open: () => Watch<readonly Row[]>) {
   return createCollection({
     ...collectionOptions(open),

@@ -1,30 +1,29 @@
 import { type SubmitEvent, useState } from 'react'
 import type { ClientError } from 'skerry/client'
 
-interface Field {
-  readonly name: string
+interface Field<Name> {
+  readonly name: Name
   readonly label: string
   readonly type?: string
   readonly options?: readonly { id: string; name: string }[]
 }
 
-interface FormProps {
+interface FormProps<Name extends string> {
   readonly button: string
-  readonly fields?: readonly Field[]
-  readonly send: (value: (name: string) => string) => Promise<unknown>
+  readonly fields?: readonly Field<Name>[]
+  readonly send: (values: Record<Name, string>) => Promise<unknown>
 }
 
 /** Shows each problem of a refusal beside its field. A refusal that the device keeps has a notice instead. */
-export function Form({ button, fields = [], send }: FormProps) {
+export function Form<Name extends string>({ button, fields = [], send }: FormProps<Name>) {
   const [error, setError] = useState<ClientError>()
   const [isSending, setSending] = useState(false)
   function submit(event: SubmitEvent<HTMLFormElement>) {
     event.preventDefault()
     const form = event.currentTarget
-    const data = new FormData(form)
     setError(undefined)
     setSending(true)
-    send((name) => (data.get(name) as string | null) ?? '')
+    send(Object.fromEntries(new FormData(form)) as Record<Name, string>)
       .then(() => form.reset(), setError)
       .finally(() => setSending(false))
   }
@@ -35,6 +34,7 @@ export function Form({ button, fields = [], send }: FormProps) {
           {label}
           {options ? (
             <select name={name} disabled={isSending}>
+              <option />
               {options.map(({ id, name }) => (
                 <option key={id} value={id}>
                   {name}

@@ -1,72 +1,87 @@
-import { eq, sum, useLiveQuery } from '@tanstack/react-db'
-import { useMemo, useSyncExternalStore } from 'react'
+import { eq, isUndefined, sum, useLiveQuery } from '@tanstack/react-db'
+import { useState, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
-import { runAction } from 'skerry/client'
+import { type Action, runAction } from 'skerry/client'
 import { useSync } from 'skerry/react'
 import { book, cancel, invoice, removeCustomer } from './actions.ts'
-import { client, collectionsOf } from './client.ts'
+import { client, collectionsOf, signOut } from './client.ts'
 import { Form } from './form.tsx'
+import type { Paths } from './schema.ts'
+
+const NAME = { name: 'name', label: 'Name' } as const
 
 const money = (cents: number) => (cents / 100).toFixed(2)
 
+type Named = { name: string } | undefined
+
+const labelOf = (days: { from: string; to: string }, item: Named, customer: Named) =>
+  `${item?.name ?? '(no item)'} for ${customer?.name ?? '(no customer)'}, ${days.from} to ${days.to}`
+
 function App() {
-  const { principal, roles, online, pending, refused, lastError } = useSync(client)
-  const company = roles?.[0]?.split(':')[1]
+  const { principal, roles, online, pending, refused, stranded, lastError } = useSync(client)
+  const companies = roles?.flatMap((role) => /^clerk:(.+)/.exec(role)?.[1] ?? [])
   if (!localStorage.token || lastError?.status === 401)
     return (
       <Form
         button="Sign in"
-        fields={[
-          { name: 'name', label: 'Name' },
-          { name: 'password', label: 'Password', type: 'password' },
-        ]}
-        send={(value) => client.signIn({ name: value('name'), password: value('password') })}
+        fields={[NAME, { name: 'password', label: 'Password', type: 'password' }]}
+        send={(values) => client.signIn(values)}
       />
     )
   return (
     <>
       <header>
-        {principal} at {company}: {online ? 'online' : 'offline'}, {pending} unsent
+        {principal}: {online ? 'online' : 'offline'}, {pending} unsent
+        {stranded.map(({ user, unsent }) => `, and ${unsent} until ${user} signs in here`)}
         <Form button="Sign out" send={signOut} />
       </header>
-      {refused.map(({ write, error }) => (
-        <div role="alert" key={write.path}>
-          Refused: {error.message}
-          <Form button="OK" send={() => client.sync.dismiss(write.path)} />
-        </div>
+      {refused.map(({ write, error }) => {
+        const { label, name } = write.data as { label?: string; name?: string }
+        return (
+          <div role="alert" key={write.path}>
+            Refused: {label ?? name}: {error.message}
+            <Form button="Discard" send={() => client.sync.dismiss(write.path)} />
+          </div>
+        )
+      })}
+      {companies?.map((company) => (
+        <Company key={company} company={company} />
       ))}
-      {company && <Company company={company} />}
     </>
   )
 }
 
-/** Fails while the device has writes that no node has. */
-async function signOut() {
-  await client.erase()
-  delete localStorage.token
-  location.reload()
-}
-
 function Company({ company }: { company: string }) {
   const at = `companies/${company}` as const
-  const all = useMemo(() => collectionsOf(company), [company])
+  const call = <Args,>(name: string, action: Action<Args, Paths>, args: Args) =>
+    runAction(client, `${at}/calls/${name}/*`, action, args)
+  const [all] = useState(() => collectionsOf(company))
   const { complete, failure } = useSyncExternalStore(all.lists.subscribe, all.lists.snapshot)
-  const { data: items } = useLiveQuery(all.items)
+  // A left join also shows a booking whose customer or item is missing.
   const { data: bookings } = useLiveQuery({
     query: (query) =>
       query
         .from({ booking: all.bookings })
-        .innerJoin({ customer: all.customers }, (row) =>
+        .leftJoin({ customer: all.customers }, (row) =>
           eq(row.booking.data.customer, row.customer.index),
         )
-        .innerJoin({ item: all.items }, (row) => eq(row.booking.data.item, row.item.index))
+        .leftJoin({ item: all.items }, (row) => eq(row.booking.data.item, row.item.index))
         .leftJoin({ bill: all.invoices }, (row) => eq(row.booking.index, row.bill.index))
         .orderBy((row) => row.booking.data.from, 'desc'),
+  })
+  // The device lists a refused entry too, but nobody could book it.
+  const { data: items } = useLiveQuery({
+    query: (query) =>
+      query
+        .from({ item: all.items })
+        .where(({ item }) => isUndefined(item.refused))
+        .select(({ item }) => ({ id: item.index, name: item.data.name })),
   })
   const { data: customers } = useLiveQuery({
     query: (query) =>
       query
         .from({ customer: all.customers })
+        .where(({ customer }) => isUndefined(customer.refused))
         .leftJoin({ bill: all.invoices }, (row) => eq(row.customer.index, row.bill.data.customer))
         .groupBy(({ customer }) => [customer.index, customer.data.name])
         .select(({ customer, bill }) => ({
@@ -77,53 +92,41 @@ function Company({ company }: { company: string }) {
         .orderBy(({ customer }) => customer.data.name),
   })
   return (
-    <main>
+    <section aria-label={company}>
+      <h1>{company}</h1>
       {!complete && <p role="status">{failure?.message ?? 'Some entries have not arrived yet.'}</p>}
       <h2>Bookings</h2>
       <Form
         button="Book"
         fields={[
           { name: 'customer', label: 'Customer', options: customers },
-          {
-            name: 'item',
-            label: 'Item',
-            options: items.map(({ index, data }) => ({ id: index, name: data.name })),
-          },
+          { name: 'item', label: 'Item', options: items },
           { name: 'from', label: 'First day', type: 'date' },
           { name: 'to', label: 'Last day', type: 'date' },
         ]}
-        send={(value) =>
-          runAction(client, `${at}/calls/book/*`, book, {
-            id: crypto.randomUUID(),
-            customer: value('customer'),
-            item: value('item'),
-            from: value('from'),
-            to: value('to'),
-          })
-        }
+        send={(values) => {
+          const item = items.find(({ id }) => id === values.item)
+          const customer = customers.find(({ id }) => id === values.customer)
+          const label = labelOf(values, item, customer)
+          return call('book', book, { ...values, id: crypto.randomUUID(), label })
+        }}
       />
       <ul aria-label="Bookings">
-        {bookings.map(({ booking: { index: id, data, pending }, customer, item, bill }) => (
-          <li key={id} className={pending && 'pending'}>
-            <span>
-              {item.data.name} for {customer.data.name}, {data.from} to {data.to}:{' '}
-              {money(data.cents)}
-              {bill && `, invoice ${bill.pending ? 'to come' : bill.data.number}`}
-            </span>
-            {!data.isInvoiced && (
-              <>
-                <Form
-                  button="Invoice"
-                  send={() => runAction(client, `${at}/calls/invoice/*`, invoice, { id })}
-                />
-                <Form
-                  button="Cancel"
-                  send={() => runAction(client, `${at}/calls/cancel/*`, cancel, { id })}
-                />
-              </>
-            )}
-          </li>
-        ))}
+        {bookings.map(({ booking: { index: id, data, pending }, customer, item, bill }) => {
+          const label = labelOf(data, item?.data, customer?.data)
+          return (
+            <li key={id} className={pending && 'pending'}>
+              <span>
+                {label}: {money(data.cents)}
+                {bill && `, invoice ${bill.pending ? 'to come' : bill.data.number}`}
+              </span>
+              {!bill && (
+                <Form button="Invoice" send={() => call('invoice', invoice, { id, label })} />
+              )}
+              {!bill && <Form button="Cancel" send={() => call('cancel', cancel, { id, label })} />}
+            </li>
+          )
+        })}
       </ul>
       <h2>Customers</h2>
       <ul aria-label="Customers">
@@ -134,33 +137,25 @@ function Company({ company }: { company: string }) {
             </span>
             <Form
               button="Remove"
-              send={() =>
-                runAction(client, `${at}/calls/remove-customer/*`, removeCustomer, { id })
-              }
+              send={() => call('remove-customer', removeCustomer, { id, label: name })}
             />
           </li>
         ))}
       </ul>
       <Form
         button="Add customer"
-        fields={[{ name: 'name', label: 'Name' }]}
-        send={(value) => client.push(`${at}/customers/*`, { name: value('name') })}
+        fields={[NAME]}
+        send={(values) => client.push(`${at}/customers/*`, values)}
       />
       <h2>Items</h2>
       <Form
         button="Add item"
-        fields={[
-          { name: 'name', label: 'Name' },
-          { name: 'centsPerDay', label: 'Cents a day', type: 'number' },
-        ]}
-        send={(value) =>
-          client.push(`${at}/items/*`, {
-            name: value('name'),
-            centsPerDay: Number(value('centsPerDay')),
-          })
+        fields={[NAME, { name: 'centsPerDay', label: 'Cents a day', type: 'number' }]}
+        send={({ name, centsPerDay }) =>
+          client.push(`${at}/items/*`, { name, centsPerDay: Number(centsPerDay) })
         }
       />
-    </main>
+    </section>
   )
 }
 

@@ -3,18 +3,24 @@ import type { Strict } from 'skerry/client'
 import { z } from 'zod'
 
 /** An id becomes part of a path, so it must not contain a slash. */
-export const Id = z.string().regex(/^[\w-]{1,40}$/, 'choose one')
+const Id = z.string().regex(/^[\w-]{1,40}$/, 'choose one')
 
 const Name = z.string().regex(/\S/, 'enter a name').max(100)
 const Day = z.iso.date('choose a day')
 
 export const Customer = z.object({ name: Name })
 export const Item = z.object({ name: Name, centsPerDay: z.int().positive('enter a price') })
+
+/** A refusal may come hours later, so each call has a label that tells the clerk what it was about. */
+export const Call = z.object({ id: Id, label: z.string().max(300) })
 export const Request = z
-  .object({ id: Id, customer: Id, item: Id, from: Day, to: Day })
+  .object({ ...Call.shape, customer: Id, item: Id, from: Day, to: Day })
   .refine(({ from, to }) => from <= to, { path: ['to'], error: 'must not be before the first day' })
 
-export type Booking = Omit<z.infer<typeof Request>, 'id'> & { cents: number; isInvoiced: boolean }
+type Booking = Omit<z.infer<typeof Request>, 'id' | 'label'> & {
+  cents: number
+  isInvoiced: boolean
+}
 
 export type Paths = Strict<{
   'companies/*/customers/*': z.infer<typeof Customer>

@@ -1,9 +1,11 @@
 // Follows docs/guides/business.md.
 import { spawnSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
+import { createServer } from '../../src/index.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { scratchDir } from '../cli/command.ts'
 import { read, root } from '../repo/sources.ts'
@@ -49,7 +51,9 @@ async function rental() {
   const browsers: Browser[] = []
   async function signIn(name: string): Promise<Page> {
     browsers.push(await Browser.open())
-    const page = await browsers.at(-1)!.visit(node.url.href)
+    return signInAt(await browsers.at(-1)!.visit(node.url.href), name)
+  }
+  async function signInAt(page: Page, name: string): Promise<Page> {
     const [, Password = ''] = new RegExp(`^${name} .* (\\S+)$`, 'm').exec(node.output())!
     await submit(page, 'Sign in', { Name: name, Password })
     await shows(page, 'online, 0 unsent')
@@ -61,7 +65,9 @@ async function rental() {
   await submit(ada, 'Add item', { Name: 'Saw', 'Cents a day': '500' })
   return {
     ada,
+    dir,
     signIn,
+    signInAt,
     stop: node.stop,
     restart: () => start(dir, node.url.port),
     failures: () => browsers.flatMap(({ failures }) => failures),
@@ -100,10 +106,13 @@ test('two clerks book one item offline, and one is told why not', async (context
   await ada.reload()
   await shows(ada, 'online, 0 unsent')
   await bob.goto(url.href)
-  await shows(bob, 'Refused: Saw is booked from 2090-05-01 to 2090-05-03')
+  await shows(
+    bob,
+    'Saw for Mia, 2090-05-03 to 2090-05-04: Saw is booked from 2090-05-01 to 2090-05-03',
+  )
   for (const page of [ada, bob]) await lists(page, 'Bookings', [ofAda])
   expect(await ada.getByRole('alert').count()).toBe(0)
-  await bob.getByRole('button', { name: 'OK', exact: true }).click()
+  await bob.getByRole('button', { name: 'Discard' }).click()
   await bob.getByRole('alert').waitFor({ state: 'detached' })
   expect(failures()).toEqual([])
 }, 240_000)
@@ -111,12 +120,14 @@ test('two clerks book one item offline, and one is told why not', async (context
 test('a clerk invoices, cancels and removes, and the job invoices the rest', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, signIn, stop, restart, failures } = await rental()
+  const { ada, signIn, signInAt, stop, restart, failures } = await rental()
   await book(ada, 'Kai', '2020-01-02', '2020-01-01')
   await ada.getByText('Last daymust not be before the first day').waitFor()
   await submit(ada, 'Add item', { Name: ' ', 'Cents a day': '0' })
   for (const problem of ['Nameenter a name', 'Cents a dayenter a price']) await shows(ada, problem)
-  await ada.getByRole('button', { name: 'OK', exact: true }).click()
+  await shows(ada, 'does not fit its schema')
+  expect(await ada.getByLabel('Item').getByRole('option').allTextContents()).toEqual(['', 'Saw'])
+  await ada.getByRole('button', { name: 'Discard' }).click()
 
   const bookings = [
     ['Kai', '2020-01-01', 'Saw for Kai, 2020-01-01 to 2020-01-01: 5.00'],
@@ -146,7 +157,82 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   await submit(cleo, 'Add customer', { Name: 'Zoe' })
   await lists(cleo, 'Customers', ['Zoe: 0.00 invoiced'])
   await lists(cleo, 'Bookings', [])
+  const secondTab = await ada.context().newPage()
+  await secondTab.goto(ada.url())
+  await shows(secondTab, 'Kai: 10.00 invoiced')
   await ada.getByRole('button', { name: 'Sign out' }).click()
   await ada.getByRole('form', { name: 'Sign in' }).waitFor()
+  await signInAt(secondTab, 'cleo')
+  await lists(secondTab, 'Customers', ['Zoe: 0.00 invoiced'])
+  expect(failures()).toEqual([])
+}, 240_000)
+
+test('a clerk is told which offline calls were refused, and loses none at a sign-out', async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const { ada, signIn, stop, restart, failures } = await rental()
+  await book(ada, 'Kai', '2090-01-01', '2090-01-01')
+  const ofKai = 'Saw for Kai, 2090-01-01 to 2090-01-01'
+  const bob = await signIn('bob')
+  await lists(bob, 'Bookings', [`${ofKai}: 5.00`])
+  await bob.evaluate('navigator.serviceWorker.ready')
+
+  await stop()
+  for (const page of [ada, bob]) {
+    await press(page, 'Bookings', 'Kai', 'Invoice')
+    await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice to come`])
+  }
+  await press(ada, 'Customers', 'Mia', 'Remove')
+  await book(bob, 'Mia', '2090-02-01', '2090-02-01')
+  await shows(bob, 'offline, 2 unsent')
+  await bob.getByRole('button', { name: 'Sign out' }).click()
+  await shows(bob, 'some changes exist only on this device')
+
+  await bob.goto('about:blank')
+  const { url } = await restart()
+  await ada.reload()
+  await shows(ada, 'online, 0 unsent')
+  await bob.goto(url.href)
+  await shows(bob, `${ofKai}: the booking was cancelled, or has an invoice`)
+  await shows(bob, 'Saw for Mia, 2090-02-01 to 2090-02-01: there is no such customer')
+  for (const page of [ada, bob]) {
+    await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice 1`])
+    await lists(page, 'Customers', ['Kai: 5.00 invoiced'])
+  }
+  await bob.getByRole('button', { name: 'Sign out' }).click()
+  await shows(bob, 'some changes exist only on this device')
+  expect(failures()).toEqual([])
+}, 240_000)
+
+test("a clerk sees each of their companies, a booking without a customer, and a colleague's unsent work", async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const { ada, dir, signInAt, stop, restart, failures } = await rental()
+  await book(ada, 'Kai', '2090-01-01', '2090-01-01')
+  await shows(ada, 'Saw for Kai')
+  await shows(ada, 'online, 0 unsent')
+  await stop()
+  await submit(ada, 'Add customer', { Name: 'Noa' })
+  await shows(ada, 'offline, 1 unsent')
+
+  // The operator deletes the customers, removes Ada, and gives Bob a second company.
+  const node = await createServer({ data: join(dir, 'rental/data') })
+  await node.state.delete('companies/north/customers/*')
+  await node.close()
+  const tokenFile = join(dir, 'rental/tokens.json')
+  const tokens = JSON.parse(readFileSync(tokenFile, 'utf8')) as { people: { roles: string[] }[] }
+  tokens.people.shift()
+  tokens.people[0]!.roles.unshift('clerk:south')
+  writeFileSync(tokenFile, JSON.stringify(tokens))
+
+  await restart()
+  await ada.reload()
+  const bob = await signInAt(ada, 'bob')
+  await lists(bob, 'Bookings', ['Saw for (no customer), 2090-01-01 to 2090-01-01: 5.00'])
+  expect(await bob.locator('h1').allTextContents()).toEqual(
+    expect.arrayContaining(['north', 'south']),
+  )
+  await lists(bob, 'Customers', [])
+  await shows(bob, '1 until ada signs in here')
   expect(failures()).toEqual([])
 }, 240_000)
