@@ -156,6 +156,30 @@ describe('hidden fields', () => {
     expect(pathsOf(await errorOf(values.patch('a', replace, { form: 'json-patch' })))).toEqual([])
   })
 
+  test('the message quotes only a value that the caller has sent or may read', async () => {
+    const messageOf = async (data: object, patch: object) =>
+      (await errorOf((await withStored(data, { read })).values.patch('a', patch))).message
+    expect(await messageOf(stored, { age: 1 })).toMatch(/schema: '\/pin' is not valid$/)
+    expect(await messageOf(stored, { age: 1, pin: 1 })).toMatch(/schema: '\/card' is not valid$/)
+    expect(await messageOf(stored, { name: 'Bob' })).toMatch(/'\/age' is refused: .*"old"/)
+    expect(await messageOf(stored, { age: 1, pin: 'mine' })).toMatch(/'\/pin' is refused: .*"mine"/)
+    expect(await messageOf({ name: 'Ada' }, { age: 1 })).toMatch(/'\/pin' is refused: Invalid key/)
+  })
+
+  test('the message names nothing within a hidden field, and keeps that of a whole object', async () => {
+    const write = (_path: string, data: object) => ({ ...data, pin: { secret: {} } })
+    const messageOf = async (schema: NonNullable<Filter['schema']>) => {
+      const { values } = await scene({ filters: { a: { schema, read, write } } })
+      return (await errorOf(values.set('a', {}))).message
+    }
+    for (const pin of [
+      { additionalProperties: false },
+      { additionalProperties: { required: ['a'] } },
+    ])
+      expect(await messageOf({ properties: { pin } })).toMatch(/schema: '\/pin' is not valid$/)
+    expect(await messageOf(z.object({}).refine(() => false, 'too late'))).toMatch(/too late$/)
+  })
+
   test('a patch does not tell that a hidden field is missing', async () => {
     const { values } = await withStored({ name: 'Ada', age: 1, card: 1 }, { read })
     expect(pathsOf(await errorOf(values.patch('a', { name: 1 })))).toEqual([['name']])
@@ -182,13 +206,17 @@ describe('hidden fields', () => {
   test('the data of a restore does not count as sent', async () => {
     const { values, version } = await withStored(stored, { read })
     await values.set('a', { name: 'Ada', age: 1, pin: 1, card: 1 })
-    expect((await errorOf(values.restore('a', version))).issues).toEqual([])
+    const { issues, message } = await errorOf(values.restore('a', version))
+    expect(issues).toEqual([])
+    expect(message).toMatch(/'\/age' is refused: .*"old"/)
   })
 
   test('nor does that of an undo', async () => {
     const { values, validate } = await withStored(stored, { read })
     validate.mockReturnValueOnce({} as never)
     const { version } = await values.patch('a', { pin: null })
-    expect((await errorOf(values.undo('a', version))).issues).toEqual([])
+    const { issues, message } = await errorOf(values.undo('a', version))
+    expect(issues).toEqual([])
+    expect(message).toMatch(/'\/age' is refused/)
   })
 })

@@ -1,5 +1,5 @@
 import { isRecord } from '../../core/value.ts'
-import { stepTo } from '../../state/rules/standard-schema.ts'
+import { stepTo } from '../../state/rules/violation.ts'
 import type { Schema } from '../operation.ts'
 
 /** The keywords whose values are data, in which `$ref` is an ordinary name. */

@@ -13,7 +13,7 @@ import type { Uniqueness } from '../indexes.ts'
 import type { StateOptions } from '../options.ts'
 import { type Allowance, type Quota, QuotaError } from '../quota.ts'
 import type { ActionRule, ActionTable } from '../rules/actions.ts'
-import { schemaError, withIssues } from '../rules/violation.ts'
+import { forCaller, schemaError } from '../rules/violation.ts'
 import type { Attempt, Transactions } from '../transactions/transactions.ts'
 import { STORES_CALL } from '../writes/checks.ts'
 import type { ClientWrite, DeliveryResult } from '../writes/client-write.ts'
@@ -177,7 +177,7 @@ export class Calls implements CallRunner {
     const violation = rule.schema?.violationOf(data)
     if (violation) {
       const view = { unfiltered: request.data, known: request.data }
-      throw withIssues(schemaError(path, data, violation), () => view)
+      throw forCaller(schemaError(path, data, violation), () => view)
     }
     const effects = await effectsOf(rule.action, { path, data, by }, read, this.#parts)
     const decide = () => {

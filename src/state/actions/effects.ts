@@ -8,14 +8,9 @@ import type { AnyAction } from '../rules/actions.ts'
 import { MAX_TRANSACTION_MS } from '../transactions/turns.ts'
 import { BatchError } from '../writes/batch.ts'
 import { DOUBT } from '../writes/checks.ts'
+import type { EffectWriter } from '../writes/guard.ts'
 import { returnedRequests } from '../writes/value-requests.ts'
 import { isGlobDelete, type WriteRequest } from '../writes/writing.ts'
-
-/** The writer of the effects of a call. It has the caller's name, and needs no permission. */
-export interface EffectWriter extends Writer {
-  /** Files are attached only as far as this caller may read them, or a hash in the arguments would open any. */
-  readonly actsFor?: Writer
-}
 
 /** An error of an action's function or writes. The caller must not learn more than that there was one. */
 export class ActionFailure extends Error {}

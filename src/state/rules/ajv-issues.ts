@@ -1,5 +1,5 @@
 import type { Ajv, ErrorObject, Options } from 'ajv'
-import { MAX_ISSUES, type StandardIssue } from '../../core/issues.ts'
+import { MAX_ISSUES, type SchemaIssue } from '../../core/issues.ts'
 import { isObject } from '../../core/value.ts'
 
 // With `allErrors`, Ajv goes on after a failed check. It then visits each element of an array that is too long, tries
@@ -90,15 +90,16 @@ function metered(value: unknown, budget: Budget): unknown {
 }
 
 /** Converts Ajv's errors of a value. Those of `if` and `propertyNames` only repeat the ones before them. */
-export function issuesOf(errors: readonly ErrorObject[], value: unknown): StandardIssue[] {
+export function issuesOf(errors: readonly ErrorObject[], value: unknown): SchemaIssue[] {
   return errors
     .filter(({ keyword }) => keyword !== 'if' && keyword !== 'propertyNames')
     .slice(0, MAX_ISSUES)
-    .map((error) => issueOf(error, pathAt(error.instancePath, value)))
+    .map((error) => issueOf(error, value))
 }
 
 /** Ajv's path ends at the object if a field is missing, or must not be there. A form needs the field. */
-function issueOf(error: ErrorObject, path: (string | number)[]): StandardIssue {
+export function issueOf(error: ErrorObject, value: unknown): SchemaIssue {
+  const path = pathAt(error.instancePath, value)
   const { message = 'is not valid', params, propertyName } = error
   const named = params as Record<string, string | undefined>
   const { missingProperty, additionalProperty, unevaluatedProperty } = named

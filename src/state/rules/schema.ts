@@ -1,15 +1,9 @@
 import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { allErrorsFinder, issuesOf } from './ajv-issues.ts'
-import {
-  isStandardSchema,
-  fieldAt,
-  standardViolationOf,
-  type StandardSchema,
-  stepTo,
-} from './standard-schema.ts'
-import type { Violation } from './violation.ts'
+import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
+import { isStandardSchema, standardViolationOf, type StandardSchema } from './standard-schema.ts'
+import { fieldAt, stepTo, type Violation } from './violation.ts'
 
 const OPTIONS: Options = {
   strict: true,
@@ -129,7 +123,7 @@ function compiled(name: string, schema: JsonSchema): Check {
         allErrorsOf ??= allErrorsFinder(schema, (options) => newAjv(draft, options))
         return issuesOf(allErrorsOf(value) ?? first, value)
       }
-      return { fault: faultText(first[0]!), issues }
+      return { fault: faultText(first[0]!), field: issueOf(first[0]!, value).path, issues }
     }
   } catch (error) {
     throw skerryError('OPTION_INVALID', name, 'this schema', messageOf(error))

@@ -1,6 +1,6 @@
 import { messageOf } from '../../core/errors.ts'
 import type { StandardIssue } from '../../core/issues.ts'
-import type { Violation } from './violation.ts'
+import { fieldAt, stepTo, type Violation } from './violation.ts'
 
 interface Outcome {
   readonly issues?: readonly StandardIssue[] | undefined
@@ -43,24 +43,16 @@ export function standardViolationOf(value: unknown, schema: StandardSchema): Vio
       // The write is refused in any case. An unhandled rejection would end the process.
       outcome.catch(() => undefined)
       const fault = 'a check of the schema is asynchronous or has thrown, which none may'
-      return { fault, issues: () => [] }
+      return { fault, field: [], issues: () => [] }
     }
     const { issues } = outcome
     if (!issues) return undefined
     const { message = 'no reason given', path = [] } = issues[0] ?? {}
-    const pointer = path.map((step) => stepTo(typeof step === 'object' ? step.key : step)).join('')
-    return { fault: `${fieldAt(pointer)} is refused: ${message}`, issues: () => issues }
+    const field = Array.from(path, (step) => (typeof step === 'object' ? step.key : step))
+    const fault = `${fieldAt(field.map(stepTo).join(''))} is refused: ${message}`
+    return { fault, field, issues: () => issues }
   } catch (error) {
-    return { fault: `a check of the schema has thrown: ${messageOf(error)}`, issues: () => [] }
+    const fault = `a check of the schema has thrown: ${messageOf(error)}`
+    return { fault, field: [], issues: () => [] }
   }
-}
-
-/** Formats a field's name as one step of a JSON Pointer. */
-export function stepTo(name: PropertyKey): string {
-  return `/${String(name).replaceAll('~', '~0').replaceAll('/', '~1')}`
-}
-
-/** Names the field at a JSON Pointer, for an error message. */
-export function fieldAt(pointer: string): string {
-  return pointer === '' ? 'the data' : `'${pointer}'`
 }

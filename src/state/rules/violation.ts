@@ -4,12 +4,16 @@ import { plainIssues, type SchemaIssue, type StandardIssue } from '../../core/is
 import { isObject } from '../../core/value.ts'
 
 // A schema checks what is to be stored, which may hold hidden fields of the stored entry, and those of a write filter.
-// An issue names its field, and may quote its value. So an error has no issues until it is told what its caller knows.
+// A problem names its field, and may quote its value. So an error is completed once it is known what its caller may see.
+
+type Field = readonly PropertyKey[]
 
 /** How data violates a schema. */
 export interface Violation {
   /** Describes the first problem. */
   readonly fault: string
+  /** The field of that problem. */
+  readonly field: Field
   /** Finds the problems, which may take a second pass. */
   issues(): readonly StandardIssue[]
 }
@@ -19,45 +23,68 @@ export interface PartialView {
   /** The data before the write filter. */
   readonly unfiltered: string
   /** The same, but made only of what the caller has sent or may read. Undefined if nothing is known. */
-  readonly known: string | undefined
-  /** The stored data that a patch has changed. */
-  readonly patched?: string | undefined
+  readonly known?: string
+  /** The data that the write replaces. */
+  readonly stored?: string | undefined
+  /** The same, as the caller may read it. */
+  readonly visible?: string | undefined
+  readonly isPatch?: boolean
 }
 
 /** The size of data up to which objects are compared for each issue. In larger data they count as different. */
 const MAX_COMPARED = 256 * 1024
 
-const violations = new WeakMap<object, { violation: Violation; checked: string }>()
+const violations = new WeakMap<object, { path: string; violation: Violation; checked: string }>()
 
 /** @param checked the JSON text that violates the schema */
 export function schemaError(path: string, checked: string, violation: Violation): SkerryError {
   const error = skerryError('SCHEMA_VIOLATED', path, violation.fault)
-  violations.set(error, { violation, checked })
+  violations.set(error, { path, violation, checked })
   return error
 }
 
 /**
- * Gives a schema's error the issues that its caller may see. Other errors stay as they are.
+ * Returns a schema's error with the message and the issues that its caller may see. Other errors stay as they are.
  * @param viewOf returns undefined if the caller may see the whole entry
  */
-export function withIssues<E>(error: E, viewOf: () => PartialView | undefined): E {
+export function forCaller(error: unknown, viewOf: () => PartialView | undefined): unknown {
   const found = violations.get(error as object)
   if (found === undefined) return error
-  violations.delete(error as object)
-  const all = plainIssues(found.violation.issues())
+  const { path, violation, checked } = found
+  const issues = plainIssues(violation.issues())
   const view = viewOf()
-  return Object.assign(error as E & object, {
-    issues: view ? shown(all, found.checked, view) : all,
+  const isWhole = view === undefined || view.known === checked
+  const fault = isWhole ? violation.fault : shownFault(violation, checked, view)
+  return Object.assign(skerryError('SCHEMA_VIOLATED', path, fault), {
+    issues: isWhole ? issues : shownIssues(issues, checked, view),
   })
 }
 
-function shown(issues: SchemaIssue[], text: string, view: PartialView): SchemaIssue[] {
+/** Of a hidden value, names only the outermost field, since the names within it are data too. */
+function shownFault({ fault, field }: Violation, text: string, view: PartialView): string {
+  const checked = parsed(text)
+  const at = isMissingAt(checked, field) ? field.slice(0, -1) : field
+  if (mayDescribe(at, valueAt(checked, at), view)) return fault
+  return `${fieldAt(field.slice(0, 1).map(stepTo).join(''))} is not valid`
+}
+
+/** True if the caller has sent this value, or may read its field. */
+function mayDescribe(field: Field, value: unknown, view: PartialView): boolean {
+  const known = valueAt(parsed(view.known), field)
+  const visible = valueAt(parsed(view.visible), field)
+  // A message does not quote an object, so parts of it may be hidden.
+  if (isObject(value) && !Array.isArray(value))
+    return field.length === 0 || isObject(known) || isObject(visible)
+  if (known !== undefined && isEqual(known, value)) return true
+  return visible !== undefined && isEqual(visible, valueAt(parsed(view.stored), field))
+}
+
+function shownIssues(issues: SchemaIssue[], text: string, view: PartialView): SchemaIssue[] {
   if (view.known === undefined) return []
-  if (view.known === text) return issues
-  const checked: unknown = JSON.parse(text)
-  const known: unknown = JSON.parse(view.known)
-  const unfiltered: unknown = JSON.parse(view.unfiltered)
-  const patched: unknown = view.patched && JSON.parse(view.patched)
+  const checked = parsed(text)
+  const known = parsed(view.known)
+  const unfiltered = parsed(view.unfiltered)
+  const patched = view.isPatch ? parsed(view.stored) : undefined
   const isSame = view.known.length > MAX_COMPARED ? Object.is : isEqual
   return issues.flatMap((issue) => {
     const { path } = issue
@@ -73,14 +100,28 @@ function shown(issues: SchemaIssue[], text: string, view: PartialView): SchemaIs
   })
 }
 
-function valueAt(data: unknown, path: SchemaIssue['path']): unknown {
+function parsed(text: string | undefined): unknown {
+  return text === undefined ? undefined : JSON.parse(text)
+}
+
+function valueAt(data: unknown, path: Field): unknown {
   let value = data
   for (const step of path)
-    value = isObject(value) && Object.hasOwn(value, step) ? value[step] : undefined
+    value = isObject(value) && Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined
   return value
 }
 
 /** True if the data has the object for this field, but not the field. */
-function isMissingAt(data: unknown, path: SchemaIssue['path']): boolean {
+function isMissingAt(data: unknown, path: Field): boolean {
   return isObject(valueAt(data, path.slice(0, -1))) && valueAt(data, path) === undefined
+}
+
+/** Formats a field's name as one step of a JSON Pointer. */
+export function stepTo(name: PropertyKey): string {
+  return `/${String(name).replaceAll('~', '~0').replaceAll('/', '~1')}`
+}
+
+/** Names the field at a JSON Pointer, for an error message. */
+export function fieldAt(pointer: string): string {
+  return pointer === '' ? 'the data' : `'${pointer}'`
 }

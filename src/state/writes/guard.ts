@@ -14,6 +14,12 @@ interface Caller extends Pick<Writer, 'name'> {
   conditions?(verb: DataVerb, pattern: string): readonly ConditionalPermission[]
 }
 
+/** The writer of the effects of a call. It has the caller's name, and needs no permission. */
+export interface EffectWriter extends Writer {
+  /** Files are attached, and errors quote data, only as far as this caller may read them. */
+  readonly actsFor?: Writer
+}
+
 /** The parts of a write request that permissions depend on. */
 interface Asked {
   readonly op: 'set' | 'push' | 'patch' | 'delete'

@@ -25,7 +25,7 @@ import type { Uniqueness } from '../indexes.ts'
 import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
-import { type PartialView, withIssues } from '../rules/violation.ts'
+import { forCaller, type PartialView } from '../rules/violation.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
   amountsIn,
@@ -50,7 +50,7 @@ import {
   type Recovery,
   STORES_CALL,
 } from './checks.ts'
-import { mayRead, WriteGuard } from './guard.ts'
+import { type EffectWriter, mayRead, WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './patch-edit.ts'
 
@@ -528,7 +528,7 @@ export class Planner {
       try {
         return store.migrator?.admit(path, data, { before, edit }, filter) ?? filter(data)
       } catch (error) {
-        throw request ? withIssues(error, () => this.#viewOf(request, path, data, before)) : error
+        throw request ? forCaller(error, () => this.#viewOf(request, path, data, before)) : error
       }
     }
     const admitted = through((text) => (recovery ? text : rules.write(path, text, by, before)))
@@ -549,17 +549,21 @@ export class Planner {
     stored: Entry | undefined,
   ): PartialView | undefined {
     const { rules } = this.#options
-    const isReadable = mayRead(request.by, path, stored) && rules.isOpen(path, 'read')
+    const writer: EffectWriter | undefined = request.by
+    const actsFor = writer?.actsFor
+    const isReadable = mayRead(actsFor ?? writer, path, stored) && rules.isOpen(path, 'read')
     if (isReadable && !rules.mayApply(['read', 'readList'], path)) return undefined
-    if (request[FROM_HISTORY]) return { unfiltered, known: undefined }
-    if (request.op !== 'patch') return { unfiltered, known: request.data }
-    const shown = isReadable ? this.#shown(stored!) : undefined
+    const visible = (isReadable && stored && this.#shown(stored)?.data) || undefined
+    const view = { unfiltered, stored: stored?.data ?? undefined, visible }
+    // The caller has not sent the data of an old version, nor that of an action's effect.
+    if (request[FROM_HISTORY] || actsFor) return view
+    if (request.op !== 'patch') return { ...view, known: request.data }
     try {
-      const known = this.#patched(shown?.data ?? '{}', request, () => undefined)
-      return { unfiltered, known, patched: stored!.data! }
+      const known = this.#patched(visible ?? '{}', request, () => undefined)
+      return { ...view, known, isPatch: true }
     } catch (error) {
       // The patch fits only because of hidden data.
-      if (error instanceof SkerryError) return { unfiltered, known: undefined }
+      if (error instanceof SkerryError) return view
       throw error
     }
   }

@@ -1,3 +1,4 @@
+import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { z } from 'zod'
@@ -90,6 +91,26 @@ test('a caller gets no issue of a field that it has not sent and may not read', 
     const error = await errorOf(write())
     expect([error.code, error.issues]).toEqual([`SKERRY_${code}`, undefined])
   }
+})
+
+test("the refusal of an action's effect quotes a value only to a caller who may read it", async () => {
+  const take = { run: () => [{ op: 'add', path: 'stock/fuel', data: { left: -10 } }] as const }
+  const node = await runningNode({
+    tokenFile: await tokenFileOf({
+      ada: [{ verbs: ['read', 'write'] }],
+      blind: [{ verbs: ['write'], paths: ['take/*'] }],
+    }),
+    filters: { 'stock/*': { schema: v.object({ left: v.pipe(v.number(), v.minValue(0)) }) } },
+    actions: { 'take/*': take },
+  })
+  await node.state.set('stock/fuel', { left: 3 })
+  const refusalTo = (name: string) =>
+    errorOf(runAction(connected(node.url, { token: tokenOf(name) }), 'take/*', take, {}))
+  expect((await refusalTo('ada')).message).toMatch(/received -7$/)
+  expect(await refusalTo('blind')).toMatchObject({
+    code: 'SKERRY_ACTION_REFUSED',
+    message: expect.stringMatching(/schema: '\/left' is not valid$/) as string,
+  })
 })
 
 test('a device gives the issues of arguments that it checks itself', async () => {
