@@ -1,8 +1,12 @@
 import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
 import type { CoordinatorStatus } from '../../src/events.ts'
 import { Agents, exchange } from '../../src/runtime/http.ts'
 import { elapsed } from './load.ts'
@@ -24,18 +28,32 @@ export interface ReplicatedLog {
   consume(count: number, inBatches: boolean): Promise<unknown>
   /** Has a new consumer with replicated progress take the whole log of `count` events, in batches. */
   share(count: number): Promise<unknown>
+  /** Restarts the servers with a new consumer for `post`, which goes on until they stop. */
+  preparePost?(): Promise<unknown>
+  /** Like `share`, for a consumer in another process. */
+  post(count: number): Promise<unknown>
   /** Does the background work that is normally done by the time of a read. */
   sweep?(): Promise<unknown>
   stop(): Promise<void>
 }
 
+interface Posted {
+  readonly data: { readonly events: readonly { readonly key: string }[] }
+}
+
 /** Plain JavaScript, so that no loader runs in the measured processes. */
 const NODE_PROGRAM = `
   import { createServer } from '${new URL('../../dist/src/index.js', import.meta.url).href}'
-  const node = await createServer(JSON.parse(process.argv[1]))
+  const options = JSON.parse(process.argv[1])
+  let node = await createServer(options)
   process.on('disconnect', () => process.exit())
   let shared
-  process.on('message', async ({ step, name, count, inBatches }) => {
+  process.on('message', async ({ step, name, count, inBatches, consumers }) => {
+    if (step === 'stop') return node.close().then(() => process.send('stopped'))
+    if (step === 'start') {
+      node = await createServer({ ...options, consumers })
+      return node.listen().then(() => process.send('listening'))
+    }
     if (step === 'work') {
       const cluster = await node.joined()
       await cluster.worker(node.status().id).start()
@@ -78,11 +96,12 @@ export async function skerryLog(): Promise<ReplicatedLog> {
   await Promise.all(nodes.map((node) => once(node, 'message', inTime())))
   const agents = new Agents()
   const ask = async (method: string, path: string, body?: string, at = urls[0]) => {
-    const url = new URL(`/_skerry/events${path}`, at)
+    const url = new URL(`/_skerry${path}`, at)
     const reply = await exchange({
       url,
       method,
       body,
+      headers: path === '/consumers' ? { 'content-type': 'application/json' } : {},
       agents,
       timeoutMs: PATIENCE_MS,
       maxBytes: 1e9,
@@ -92,7 +111,9 @@ export async function skerryLog(): Promise<ReplicatedLog> {
   }
   for (const url of urls) {
     for (const { signal } = inTime(); ; await elapsed(200)) {
-      const status = JSON.parse(await ask('GET', '/status', undefined, url)) as CoordinatorStatus
+      const status = JSON.parse(
+        await ask('GET', '/events/status', undefined, url),
+      ) as CoordinatorStatus
       if (status.peers === REPLICAS - 1 && !status.refilling) break
       signal.throwIfAborted()
     }
@@ -101,13 +122,30 @@ export async function skerryLog(): Promise<ReplicatedLog> {
     for (const node of nodes) node.send(message)
     return Promise.all(nodes.map((node) => once(node, 'message', inTime())))
   }
+  const untilShared = async () => {
+    const hasShare = ([share]: unknown[]) => Number(share) > 0.33
+    const { signal } = inTime()
+    while (!(await tellAll({ step: 'work' })).every(hasShare)) {
+      signal.throwIfAborted()
+      await elapsed(500)
+    }
+  }
+  const received = new Set<string>()
+  const receiver = createServer((request, response) => {
+    void json(request).then((body) => {
+      for (const { key } of (body as Posted).data.events) received.add(key)
+      response.end()
+    })
+  })
+  await once(receiver.listen(0, '127.0.0.1'), 'listening')
   let consumers = 0
   return {
     pids: nodes.map(({ pid }) => pid!),
-    put: (event) => ask('POST', '', event),
-    putMany: (events) => ask('POST', '/batch', events.map((one) => `{"event":${one}}`).join('\n')),
+    put: (event) => ask('POST', '/events', event),
+    putMany: (events) =>
+      ask('POST', '/events/batch', events.map((one) => `{"event":${one}}`).join('\n')),
     async read(count) {
-      const found = (await ask('GET', '')).split('\n').length - 1
+      const found = (await ask('GET', '/events')).split('\n').length - 1
       if (found !== count) throw new Error(`the scan has ${found} of ${count} events`)
     },
     consume(count, inBatches) {
@@ -115,12 +153,8 @@ export async function skerryLog(): Promise<ReplicatedLog> {
       return once(nodes[0]!, 'message', inTime())
     },
     async share(count) {
-      const hasShare = ([share]: unknown[]) => Number(share) > 0.33
+      await untilShared()
       const { signal } = inTime()
-      while (!(await tellAll({ step: 'work' })).every(hasShare)) {
-        signal.throwIfAborted()
-        await elapsed(500)
-      }
       const take = (handled: number) => (count -= handled)
       const name = `c${++consumers}`
       for (const node of nodes) node.on('message', take).send({ step: 'share', name })
@@ -128,12 +162,30 @@ export async function skerryLog(): Promise<ReplicatedLog> {
       for (const node of nodes) node.off('message', take)
       await tellAll({ step: 'close' })
     },
+    async preparePost() {
+      const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`
+      const secretFile = join(dir, 'secret')
+      writeFileSync(secretFile, `whsec_${randomBytes(32).toString('base64')}`, { mode: 0o600 })
+      // A second reset of one name would also count the deletion of its earlier progress.
+      const consumer = { url, secretFile, by: 'text', from: 'now', batchSize: BATCH }
+      await tellAll({ step: 'stop' })
+      await tellAll({ step: 'start', consumers: { [`c${++consumers}`]: consumer } })
+      await untilShared()
+    },
+    async post(count) {
+      const reset = { name: `c${consumers}`, action: 'reset', from: 'start' }
+      received.clear()
+      await ask('POST', '/consumers', JSON.stringify(reset))
+      for (const { signal } = inTime(); received.size < count; await elapsed(20))
+        signal.throwIfAborted()
+    },
     async sweep() {
-      for (const url of urls) await ask('POST', '/repair', '', url)
+      for (const url of urls) await ask('POST', '/events/repair', '', url)
     },
     async stop() {
       agents.destroy()
       for (const node of nodes) if (node.kill('SIGKILL')) await once(node, 'exit')
+      receiver.close()
       rmSync(dir, { recursive: true })
     },
   }
@@ -172,6 +224,7 @@ export async function natsLog(): Promise<ReplicatedLog> {
     read: (count) => pull(count, 'none'),
     consume: (count, inBatches) => pull(count, inBatches ? 'all' : 'explicit'),
     share: (count) => pull(count, 'all'),
+    post: (count) => pull(count, 'all'),
     async stop() {
       client.close()
       await servers.stop()

@@ -11,6 +11,8 @@ interface Workload {
   readonly events: number
   readonly run: (log: ReplicatedLog, events: number) => Promise<unknown>
   readonly isAfterSweep?: boolean
+  /** Runs before each round, and is not measured. */
+  readonly prepare?: (log: ReplicatedLog) => Promise<unknown> | undefined
   /** The highest ratio to NATS that is aimed at. */
   readonly aim?: number
 }
@@ -58,6 +60,12 @@ const READS: readonly Workload[] = [
     events: STORED,
     run: (log, events) => log.share(events),
   },
+  {
+    question: 'the same, posted to a URL',
+    events: STORED,
+    prepare: (log) => log.preparePost?.(),
+    run: (log, events) => log.post(events),
+  },
 ]
 
 /** Measures the CPU time of three servers for each event of 200 bytes, in turns with NATS JetStream. */
@@ -84,7 +92,8 @@ export async function* eventLog(): AsyncGenerator<Row> {
   }
 }
 
-async function costUs(log: ReplicatedLog, { events, run }: Workload): Promise<number> {
+async function costUs(log: ReplicatedLog, { events, prepare, run }: Workload): Promise<number> {
+  await prepare?.(log)
   const used = () => log.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0)
   const before = used()
   await run(log, events)
