@@ -39,4 +39,6 @@ export interface DeviceRecoveryReport {
   /** The copies that devices have erased. Only a dry run leaves these to be listed again. */
   readonly erased: { readonly user: string; readonly count: number }[]
   readonly unseen?: UnseenDevices | undefined
+  /** Set if the node has actions. Recovered entries bypass them. */
+  readonly hasActions?: true
 }

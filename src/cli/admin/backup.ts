@@ -14,6 +14,7 @@ import {
   type RemoteFlags,
   withQuery,
 } from '../remote.ts'
+import { shellWord } from '../shell-word.ts'
 
 interface AnswerFlags {
   readonly json?: true
@@ -271,7 +272,7 @@ function usersWarning({ users }: AnyManifest, tokenFile: string | undefined): st
     ]
   return [
     `${tokenFile} has the users of the backup: removed users, revoked tokens and old passwords work again, as do used invitations. Repeat the changes of users and roles since, before you start the node.`,
-    `Newer users need their old id to get their data: skerry person add NAME --id ID --role ROLE --token-file ${shellWord(tokenFile)}`,
+    `Newer users who had signed up by themselves sign up again. Add the others with their old id, so that they get their data: skerry person add NAME --id ID --role ROLE --token-file ${shellWord(tokenFile)}`,
   ]
 }
 
@@ -289,9 +290,4 @@ function answer(flags: AnswerFlags, facts: object, words: readonly string[]): vo
 
 function contentsOf({ records, node }: AnyManifest): string {
   return `${counted(records, 'record')} of node '${node}'`
-}
-
-/** Quotes a path if a shell would split or expand it. */
-function shellWord(path: string): string {
-  return /^[\w./:@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
 }

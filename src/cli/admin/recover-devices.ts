@@ -4,6 +4,7 @@ import { counted, countOf } from '../../core/fleet/format.ts'
 import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
 import { unseenWords } from '../../core/fleet/unseen-devices.ts'
+import { shellWord } from '../shell-word.ts'
 
 const POLL_MS = 1000
 
@@ -117,6 +118,7 @@ function textOf(
     !dismiss &&
       counts.skipped > 0 &&
       'The devices keep the skipped copies. Remove the cause and try again. A copy that its user may only read returns from the device of its author; if that is lost, --trust USER takes it. --dismiss discards them.',
+    ...(report.hasActions && !dismiss && !drop ? adviceOnActions(report) : []),
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&
@@ -129,4 +131,17 @@ function textOf(
       `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
   ]
   return `${lines.filter(Boolean).join('\n')}\n`
+}
+
+/** Users may not write the effects of actions, and a permission for those would let them bypass the rules. */
+function adviceOnActions({ counts, changes }: DeviceRecoveryReport): (string | false)[] {
+  const skipped = changes.filter(({ outcome }) => outcome === 'skipped')
+  const users = new Set(skipped.map(({ user = '' }) => user))
+  const flags = [...users].map((user) => `--trust ${escapeLine(shellWord(user))}`).join(' ')
+  return [
+    users.size > 0 &&
+      `Entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
+    counts.added + counts.changed + counts.deleted > 0 &&
+      'Recovered entries pass no action. If users have called actions since the loss, check that nothing was booked or numbered twice.',
+  ]
 }

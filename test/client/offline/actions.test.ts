@@ -414,9 +414,40 @@ test('after a loss, the copy of a call needs --trust like its effects, and runs 
   await device.visit(node)
   await node.startEmpty()
   await device.visit(node)
-  expect(await node.recover()).toMatchObject(said(1, /^skipped\tbook\/.*call of an action/m))
+  const skipped = /^skipped\tbook\/.*call of an action[^]*plausible, add: --trust ada$/m
+  expect(await node.recover()).toMatchObject(said(1, skipped))
   expect(await node.state.keys()).toEqual([])
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /3 added/))
+  const added = /3 added\.\nRecovered entries pass no action/
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, added))
+  expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
+})
+
+test('a call that fails while its action is paused for a recovery is judged afterwards', async () => {
+  let isPaused = false
+  const pausable: typeof book = {
+    ...book,
+    run(...given) {
+      if (isPaused) throw new Error('paused')
+      return book.run(...given)
+    },
+  }
+  const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: CLERK, bob: CLERK })
+  const node = await LoneNode.open({ tokenFile, actions: { 'book/*': pausable } })
+  await node.state.set('stock/tickets', { left: 10 })
+  const ada = tablet({ keep, token: tokenOf('ada') })
+  await runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })
+  await ada.visit(node)
+  isPaused = true
+  await node.startEmpty()
+  await ada.visit(node)
+  const bob = await tablet({ keep, token: tokenOf('bob') }).visit(node)
+  await expect(runAction(bob, 'book/*', book, { seat: 'a' })).rejects.toMatchObject({ kept: true })
+  await node.recover('--trust', 'ada')
+  isPaused = false
+  await bob.sync.retry()
+  await expect
+    .poll(() => bob.sync.state.refused)
+    .toMatchObject([{ error: { code: 'SKERRY_ACTION_REFUSED', message: 'a is taken' } }])
   expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
 })
 

@@ -225,7 +225,8 @@ export class DeviceRecovery {
       if (!dryRun) await reports.note({ ...report, count: 0 })
     }
     listed.endResponse()
-    return { ...result, unseen: this.unseen }
+    const hasActions = this.#parts.state.parts.rules.actions.all.length > 0
+    return { ...result, unseen: this.unseen, ...(hasActions && { hasActions }) }
   }
 
   #promptSoon(): void {
