@@ -43,6 +43,11 @@ function tokenize(text) {
   return text.match(/[\p{L}\p{N}_]+/gu) ?? []
 }
 
+/** Allows a typo only in longer words, or "seed" would find "feed". It runs in the browser. */
+function fuzzy(term) {
+  return term.length > 5 ? 0.2 : false
+}
+
 const sidebar = sidebarOf(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'))
 
 export default defineConfig({
@@ -75,7 +80,10 @@ export default defineConfig({
       provider: 'local',
       options: {
         detailedView: true,
-        miniSearch: { options: { tokenize }, searchOptions: { combineWith: 'AND', boostDocument } },
+        miniSearch: {
+          options: { tokenize },
+          searchOptions: { combineWith: 'AND', fuzzy, boostDocument },
+        },
         // The index repeats the titles of all pages, and the changelog their subjects.
         _render: (markdown, env, renderer) => {
           const html = renderer.render(markdown, env)
