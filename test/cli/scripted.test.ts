@@ -24,7 +24,7 @@ test.each([
   ['rollout a --on shop', 'goes with --on'],
   ['rollout a --try 1 --on shop --cancel', 'without --cancel'],
   ['rollout --cancel', 'name the setting'],
-  ['import a --into a/* --key a', 'not go with --into'],
+  ['import a --into a/* --key a', "can't be used with --into"],
   ['backup a --for 0.1.0', 'needs --data'],
   ['backup a --for 0.0.9 --data a', 'the only one'],
   ['cluster owner a --count 0', 'whole number'],
@@ -300,15 +300,15 @@ describe('import --into', () => {
 
   test.each([
     ['a.csv', ' \n', 'a/*', 'the file is empty'],
-    ['a.csv', 'id,n\nabc,\0', 'a/*', 'it is no text'],
+    ['a.csv', 'id,n\nabc,\0', 'a/*', 'it is not a text file'],
     ['a.csv', 'id,n,n\n1,2,3', 'a/*', "two columns are called 'n'"],
     ['a.csv', 'id,n,n\n1,2,3', 'a/* --columns id,n', "two columns are called 'n'"],
     ['a.csv', 'id,n,N\n1,2,3', 'a/* --number x', 'the header has'],
     ['a.json', '7', 'a/*', 'an array or object'],
     ['a.json', '[{"id":true}]', 'a/*', 'neither text nor a number'],
-    ['a.json', '[{"n":null}]', 'a/* --id n', "no 'n' to be its id"],
-    ['a.json', '[{"n":" "}]', 'a/* --id n', "no 'n' to be its id"],
-    ['a.json', '{"_skerry":{}}', '*', 'keeps that name'],
+    ['a.json', '[{"n":null}]', 'a/* --id n', "no 'n' to use as its id"],
+    ['a.json', '[{"n":" "}]', 'a/* --id n', "no 'n' to use as its id"],
+    ['a.json', '{"_skerry":{}}', '*', 'that name is reserved'],
   ])('refuses %s with %j', async (name, contents, flags, why) => {
     expect(await imported(name, contents, flags)).toMatchObject({
       stderr: expect.stringContaining(why) as string,

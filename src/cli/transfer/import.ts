@@ -81,19 +81,18 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   if (into === undefined) {
     for (const [name, flag] of Object.entries(RECORD_FLAGS)) {
       const value = flags[name as keyof RecordFlags]
-      if (value !== undefined)
-        throw skerryError('OPTION_INVALID', flag, value, 'it goes with --into')
+      if (value !== undefined) throw skerryError('OPTION_INVALID', flag, value, 'it needs --into')
     }
     return mergeFrom(file, flags)
   }
   if (key !== undefined) {
-    throw skerryError('OPTION_INVALID', '--key', key, 'it does not go with --into')
+    throw skerryError('OPTION_INVALID', '--key', key, "it can't be used with --into")
   }
   if (flags.skipDeleted) {
-    throw skerryError('OPTION_INVALID', '--skip-deleted', true, 'it does not go with --into')
+    throw skerryError('OPTION_INVALID', '--skip-deleted', true, "it can't be used with --into")
   }
   if (stocktake !== undefined && !update) {
-    throw skerryError('OPTION_INVALID', '--stocktake', stocktake, 'it goes with --update')
+    throw skerryError('OPTION_INVALID', '--stocktake', stocktake, 'it needs --update')
   }
   const { importRecords } = await import('./import/records.ts')
   await importRecords(file, { ...flags, into }, new Remote(flags))
@@ -149,7 +148,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   )
   if (deleted > 0) {
     const stay = count(deleted, 'entry stays', 'entries stay')
-    writeErr(`${stay} deleted, since the delete is newer; --into writes entries anew\n`)
+    writeErr(`${stay} deleted, since the delete is newer; --into writes them as new entries\n`)
   }
   const doubt = 'may have been deleted here, since the node has purged tombstones of that time'
   if (revived > 0)

@@ -111,7 +111,9 @@ test('a file is refused by the line that is at fault, and nothing of it is writt
     return said
   }
   expect(await refused('a.csv', 'id,n\n1,"x\r\ny"\na/b,2\n')).toMatch(/^line 4 of 'a.csv'.*'a\/b'/)
-  expect(await refused('a.csv', 'id,n\n1,2\n\n1,3\n')).toMatch(/^line 4 .*line 2 already/)
+  expect(await refused('a.csv', 'id,n\n1,2\n\n1,3\n')).toMatch(
+    /^line 4 .*already the path of line 2/,
+  )
   expect(await refused('a.csv', 'id,n\n1,2\n2,"x\n3,4\n')).toMatch(/^line 3 .*[Qq]uote/)
   expect(await refused('a.csv', 'id,n\n1,2,3\n')).toMatch(/^line 2 .*field 3 has no name/)
   expect(await refused('a.csv', 'id,n\n1,2\n', '--id', 'sku')).toMatch(/^line 2 .*no 'sku'/)
@@ -119,7 +121,7 @@ test('a file is refused by the line that is at fault, and nothing of it is writt
   expect(await refused('a.json', '[\n{"id":1},\n{"id":"*"}]')).toMatch(/^line 3 of/)
   expect(await refused('a.json', '[\n{"id":1},\n{"id":2}\n')).toMatch(/^line 3 of/)
   expect(await refused('a.ndjson', '{"id":1}\n{"id":\n')).toMatch(/^line 2 of/)
-  expect(await refused('a.json', '{"id":1,"name":"Ada"}')).toMatch(/^line 1 .*'id' is no record/)
+  expect(await refused('a.json', '{"id":1,"name":"Ada"}')).toMatch(/^line 1 .*'id' is not a record/)
 })
 
 test('a table that users typed or a program wrote loosely is read as they see it', async () => {
@@ -189,6 +191,6 @@ test('a file without times or without --into is refused with what is missing', a
   expect(lacking).toMatch(/'created' is missing/)
   expect(lacking).not.toMatch(/valid path/)
   expect(await imported('a.csv', 'id,n\n1,2\n')).toMatch(/^line 1 .*add --into/)
-  expect(await imported('a.csv', 'id\n1\n', '--dry-run')).toMatch(/goes with --into/)
+  expect(await imported('a.csv', 'id\n1\n', '--dry-run')).toMatch(/needs --into/)
   expect(await imported('a.csv', 'id\n1\n', '--into', 'users')).toMatch(/'users\/\*'/)
 })

@@ -19,7 +19,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   // Tables.
   ['a.csv', 'sep=|\nid|n\n1|a,b;c', {}, '3 a/1 {"id":"1","n":"a,b;c"}'],
   ['a.csv', 'sep=;\n"id', {}, /^line 2 /],
-  ['a.csv', 'a,b;c\n1,2;3', {}, /say --delimiter ',' or --delimiter ';'/],
+  ['a.csv', 'a,b;c\n1,2;3', {}, /pass --delimiter ',' or --delimiter ';'/],
   ['a.tsv', 'a,b\tc\n1,2\t3', {}, '2 a/* {"a,b":"1,2","c":"3"}'],
   ['a.csv', 'a|b\n1|2,5', {}, '2 a/* {"a":"1","b":"2,5"}'],
   ['a.csv', 'a,b\n1,"x|y\nx|y\nx|y"', {}, /^2 a\/\* {"a":"1","b"/],
@@ -27,7 +27,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', 'tags\na|b\nc|d', { delimiter: ',' }, '2 a/* {"tags":"a|b"}; 3 a/* {"tags":"c|d"}'],
   ['a.csv', 'tags\na|b\nc|d', { skipLines: ['1'] }, '3 a/* {"a":"c","b":"d"}'],
   ['a.csv', 'a\n1', { skipLines: ['3'] }, /'--skip-lines'/],
-  ['a.csv', 'a\n1', { sheet: 'A' }, /'--sheet'.*goes with a workbook/],
+  ['a.csv', 'a\n1', { sheet: 'A' }, /'--sheet'.*applies only to a workbook/],
   ['a.csv', 'a,b;c\n1,2;3', { delimiter: ',' }, '2 a/* {"a":"1","b;c":"2;3"}'],
   ['a.csv', 'a, b,c\n1, 2,3', {}, '2 a/* {"a":"1","b":" 2","c":"3"}'],
   ['a.csv', 'a\n 1', {}, '2 a/* {"a":" 1"}'],
@@ -53,9 +53,9 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', 'n;t\n0,125;x', { number: ['n'] }, /{"n":0.125,/],
   ['a.csv', 'n,t\n"1,5",x', { number: ['n'], decimal: ',' }, /{"n":1.5,/],
   ['a.csv', 'n,t\n"1,250",x\n"0,750",x', { number: ['n'] }, /{"n":1.250,.*{"n":0.750,/],
-  ['a.csv', 'n,t\n"1,250",x', { number: ['n'] }, /say --decimal/],
-  ['a.csv', 'n;t\n0,750;x', { number: ['n'], decimal: '.' }, /is no number/],
-  ['a.csv', "n\n5'11", { number: ['n'] }, /is no number/],
+  ['a.csv', 'n,t\n"1,250",x', { number: ['n'] }, /pass --decimal/],
+  ['a.csv', 'n;t\n0,750;x', { number: ['n'], decimal: '.' }, /is not a number/],
+  ['a.csv', "n\n5'11", { number: ['n'] }, /is not a number/],
   ['a.csv', 'n\n 1 000 ', { number: ['n'] }, '2 a/* {"n":1000}'],
   // Output of Skerry, also after a spreadsheet has saved it.
   [
@@ -72,7 +72,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   // JSON.
   ['a.json', '[]', { decimal: ',' }, /'--decimal'/],
   ['a.json', 'id', {}, /^line 1 /],
-  ['a.json', '[]', { columns: ['a'] }, /'--columns'.*goes with a table/],
+  ['a.json', '[]', { columns: ['a'] }, /'--columns'.*applies only to a table/],
   ['a.json', '[]', { allRows: true }, /'--all-rows'/],
   ['a.json', '[\n{\n},\n{\n}]', {}, '2 a/* {\n}; 4 a/* {\n}'],
   ['a.json', '[\n{"a":"x"\n,"b":1\n,}\n]', {}, /^line 4 /],

@@ -95,7 +95,9 @@ test('an id has no blanks or invisible marks at its ends, and text for Excel is 
   const { records } = await read('a.csv', text)
   expect(new Set(Object.keys(records))).toEqual(new Set(['007', '08', '101', '12', '+49 170 1']))
   expect(records['007']).toBe('{"id":"007","name":"Dee"}')
-  expect((await read('a.csv', 'id,n\n1,a\n1 ,b\n')).said).toMatch(/^line 3 .*line 2 already/)
+  expect((await read('a.csv', 'id,n\n1,a\n1 ,b\n')).said).toMatch(
+    /^line 3 .*already the path of line 2/,
+  )
 })
 
 test('a table in a code page is read, and the page is named', async () => {
@@ -113,7 +115,7 @@ test('a table in a code page is read, and the page is named', async () => {
     expect(records).toEqual({ 1: '{"id":"1","city":"Zürich"}' })
     expect(said).not.toMatch(/encoding/)
   }
-  expect((await read('a.csv', western, '--encoding', 'utf-8')).said).toMatch(/no text in utf-8/)
+  expect((await read('a.csv', western, '--encoding', 'utf-8')).said).toMatch(/not valid utf-8 text/)
   expect((await read('a.csv', western, '--encoding', 'klingon')).said).toMatch(/windows-1250/)
 })
 
@@ -122,11 +124,11 @@ const PRICES: readonly (readonly [string, string | RegExp, ...string[]])[] = [
   ['1.234,50 1.234 -0,5 12', '1234.50 1234 -0.5 12'],
   ["1,234.50 1,234 007 1e3 1'000.5", '1234.50 1234 7 1e3 1000.5'],
   ['\u22121,5', '-1.5'],
-  ['12 1.234', /^line 3 .*'1.234' in 'price' may be two numbers; say --decimal/],
+  ['12 1.234', /^line 3 .*'1.234' in 'price' is ambiguous; pass --decimal/],
   ['1.234', '1234', '--decimal', ','],
   ['1.234', '1.234', '--decimal', '.'],
-  ['1,5 n/a', /^line 3 .*'n\/a' in 'price' is no number/],
-  ['1,5 1.5', /^line 3 .*'1.5' in 'price' is no number/],
+  ['1,5 n/a', /^line 3 .*'n\/a' in 'price' is not a number/],
+  ['1,5 1.5', /^line 3 .*'1.5' in 'price' is not a number/],
 ]
 
 test.each(PRICES.map(([typed, expected, ...flags]) => ({ typed, expected, flags })))(
@@ -146,7 +148,9 @@ test('columns are chosen by name, and everything else stays text', async () => {
   const comma = await read('a.csv', 'id,price\n1,1.234\n', '--number', 'price')
   expect(comma.records).toEqual({ 1: '{"id":"1","price":1.234}' })
   expect((await read('a.csv', 'id,a\n1,2\n', '--number=c')).said).toMatch(/the header has id, a/)
-  expect((await read('a.json', '[{"id":1}]', '--number=id')).said).toMatch(/goes with a table/)
+  expect((await read('a.json', '[{"id":1}]', '--number=id')).said).toMatch(
+    /applies only to a table/,
+  )
 })
 
 test('a flag names a heading with a comma as it is, or in quotes if its parts are headings too', async () => {

@@ -28,12 +28,12 @@ test('an invalid file or flag is refused, and writes nothing', async () => {
   for (const [text, flags, why] of [
     [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
     ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],
-    ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is no truth value"],
+    ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is not a boolean"],
     [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this field'],
     ['sku,name\n1,Pot\n', ['--update'], 'name the column by --id'],
     ['id,name\n4.00638E+12,Pot\n', ['--update'], 'a spreadsheet has rounded the id'],
     ['id,Name,name\n1,Pot,Pan\n', ['--update'], '"Name" would be a new field beside "name"'],
-    [PRICES, ['--stocktake', 'price'], 'it goes with --update'],
+    [PRICES, ['--stocktake', 'price'], 'it needs --update'],
   ] as const) {
     expect((await run(command(text, ...flags))).stderr, why).toContain(why)
     expect(await held(), why).toEqual([LAMP, MUG])

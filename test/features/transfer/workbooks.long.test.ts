@@ -44,7 +44,7 @@ test.each(['openpyxl', 'xlsxwriter', 'libreoffice'])(
       'line 3: a hidden row is imported too',
       expect.stringMatching(/^columns: id \(text\), group/),
       'these look like numbers, but stay text without --number: price, sum, money, tax, barcode',
-      'these look like truth values, but stay text without --boolean: sold',
+      'these look like booleans, but stay text without --boolean: sold',
     ])
     const typed = await read(writtenBy(writer), { columns, number: ['money', 'tax'], decimal: ',' })
     expect(typed.records[0]).toEqual({ ...SHOWN, money: 1234.567, tax: 0.07 })
@@ -97,7 +97,7 @@ test.each([
 
 test('numbers typed as text follow --decimal, and not the numbers beside them', async () => {
   const bytes = await workbookOf([[textCell('a')], ['<c><v>0.5</v></c>'], [textCell('1,250')]])
-  await expect(read(bytes, { number: ['a'] })).rejects.toThrow(/say --decimal/)
+  await expect(read(bytes, { number: ['a'] })).rejects.toThrow(/pass --decimal/)
   expect((await read(bytes, { number: ['a'], decimal: ',' })).records).toEqual([
     { a: 0.5 },
     { a: 1.25 },
@@ -109,6 +109,6 @@ test('a damaged workbook is refused', async () => {
   flipped.write('5', flipped.indexOf('4711'))
   const broken = ['<c t="s"><v>3</v></c>', '<c r="7"/>', '<c r="'].map((xml) => oneCell(xml))
   for (const bytes of [flipped, ...(await Promise.all(broken))]) {
-    await expect(read(bytes)).rejects.toThrow(/no sound .xlsx workbook/)
+    await expect(read(bytes)).rejects.toThrow(/not a valid .xlsx workbook/)
   }
 })

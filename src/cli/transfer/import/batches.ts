@@ -87,7 +87,7 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
       if (first === '[') array = []
       else if (first !== '{') {
         const why =
-          "it is no entry of a node; for a table or records of your own add --into, such as 'users/*'"
+          "it is not an entry from skerry export; for a table or records of your own add --into, such as 'users/*'"
         throw skerryError('FILE_INVALID', file, 1, why)
       }
       isFirst = false
@@ -130,7 +130,7 @@ async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
     // Copy, since the next chunk may reuse the buffer.
     if (end < piece.length) rest.push(Uint8Array.from(piece.subarray(end)))
     length += piece.length - end
-    if (length > MAX_LINE) throw skerryError('FILE_FAILED', file, 'a line of it has no end')
+    if (length > MAX_LINE) throw skerryError('FILE_FAILED', file, 'one of its lines is too long')
   }
   yield Buffer.concat(rest)
 }

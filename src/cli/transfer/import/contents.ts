@@ -45,7 +45,7 @@ export async function contentsOf(
   const { text, page } = textIn(bytes, file, reading.encoding)
   if (page !== undefined) {
     reading.note(
-      `the file is no UTF-8 and was read as ${page}; --encoding selects another encoding`,
+      `the file is not UTF-8 and was read as ${page}; --encoding selects another encoding`,
     )
   }
   if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
@@ -64,7 +64,7 @@ export async function contentsOf(
 function assertFlagsFit(reading: ReadOptions, ...kinds: (typeof FLAGS)[number][2][]): void {
   for (const [name, flag, kind] of FLAGS) {
     if (reading[name] === undefined || kinds.includes(kind)) continue
-    throw skerryError('OPTION_INVALID', flag, reading[name], `it goes with ${kind}`)
+    throw skerryError('OPTION_INVALID', flag, reading[name], `it applies only to ${kind}`)
   }
 }
 
@@ -93,7 +93,7 @@ function textIn(bytes: Buffer, file: string, encoding: string | undefined): Deco
     throw lineFault(file, 1, (error as Error).message)
   }
   if (!decoded.text.includes('\0')) return decoded
-  throw lineFault(file, 1, 'it is no text; save it as CSV, JSON or .xlsx')
+  throw lineFault(file, 1, 'it is not a text file; save it as CSV, JSON or .xlsx')
 }
 
 /**

@@ -104,7 +104,7 @@ function delimiterOf(text: string, file: string): string {
   if (best.length <= 1) return best[0] ?? ','
   if (best.includes('\t') && /\.tsv(\.gz)?$/i.test(file)) return '\t'
   const flags = best.map((each) => `--delimiter ${each === '\t' ? 'tab' : `'${each}'`}`)
-  throw lineFault(file, 1, `what divides its fields is unclear; say ${flags.join(' or ')}`)
+  throw lineFault(file, 1, `its delimiter is ambiguous; pass ${flags.join(' or ')}`)
 }
 
 /** True if a CSV text pads its delimiters with a space, as in `a, b`. Checks the first line with a delimiter. */

@@ -23,7 +23,7 @@ export function decodedFile(bytes: Buffer, encoding?: string): Decoded {
   try {
     return { text: new TextDecoder(name, { fatal: true }).decode(bytes) }
   } catch {
-    throw new TypeError(`it is no text in ${name}`)
+    throw new TypeError(`it is not valid ${name} text`)
   }
 }
 

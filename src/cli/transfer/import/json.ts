@@ -38,7 +38,7 @@ export function jsonRows(text: string, file: string, idField?: string): Row[] {
   return fieldRows(text).map((row) => {
     if (jsonKind(row.data) === 'object') return row
     const advice = "put a single record into [ ]; with --into '*' fields may be collections"
-    throw lineFault(file, row.line, `'${row.key}' is no record; ${advice}`)
+    throw lineFault(file, row.line, `'${row.key}' is not a record; ${advice}`)
   })
 }
 

@@ -46,7 +46,7 @@ export class NumberFormat {
     if (text === '') return 'null'
     const isKnown = this.#decimal !== undefined || (this.#favoursPoint && text.includes('.'))
     if (!isKnown && AMBIGUOUS.test(text)) {
-      const why = `'${cell}' in '${name}' may be two numbers; say --decimal . or --decimal ,`
+      const why = `'${cell}' in '${name}' is ambiguous; pass --decimal . or --decimal ,`
       throw lineFault(this.#file, line, why)
     }
     const decimal = this.#decimal ?? '.'
@@ -58,7 +58,7 @@ export class NumberFormat {
     const plain = text.replaceAll(group, isGrouped ? '' : '?').replace(decimal, '.')
     const [, sign, whole, rest = ''] = /^([+-]?)(\d+)(\.\d+)?$/.exec(plain) ?? exponent(plain)
     if (whole === undefined)
-      throw lineFault(this.#file, line, `'${cell}' in '${name}' is no number`)
+      throw lineFault(this.#file, line, `'${cell}' in '${name}' is not a number`)
     return `${sign === '-' ? '-' : ''}${whole.replace(/^0+(?=\d)/, '')}${rest}`
   }
 }

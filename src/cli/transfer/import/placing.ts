@@ -103,9 +103,9 @@ class PathAssigner {
   pathOf(line: number, into: string, id: string): string {
     const path = into.replace(/\*$/, () => id)
     const fault = id.includes('/') ? 'it has a /' : pathFault(path)
-    const why = fault ?? (isReserved(path) ? 'the node keeps that name for itself' : undefined)
+    const why = fault ?? (isReserved(path) ? 'that name is reserved' : undefined)
     if (why === undefined) return path
-    throw lineFault(this.#file, line, `${why}, so the id '${id}' can't stand in a path`)
+    throw lineFault(this.#file, line, `${why}, so the id '${id}' can't be used in a path`)
   }
 
   /** Refuses an export of several globs, since `--into` would mix their entries. */
@@ -122,7 +122,7 @@ class PathAssigner {
   #claim(line: number, path: string): string {
     const other = this.#lines.get(path)
     if (other !== undefined) {
-      throw lineFault(this.#file, line, `'${path}' is the place of line ${other} already`)
+      throw lineFault(this.#file, line, `'${path}' is already the path of line ${other}`)
     }
     this.#lines.set(path, line)
     return path
@@ -136,7 +136,7 @@ class PathAssigner {
     const id = value?.startsWith('"') ? (JSON.parse(value) as string).replace(ENDS, '') : undefined
     if (value === undefined || value === 'null' || id === '') {
       if (field === undefined) return undefined
-      throw lineFault(this.#file, line, `it has no '${name}' to be its id`)
+      throw lineFault(this.#file, line, `it has no '${name}' to use as its id`)
     }
     if (id !== undefined) return id
     if (jsonKind(value) === 'number') return value

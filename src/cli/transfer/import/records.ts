@@ -321,7 +321,7 @@ function stoppedAt(
   if (!(error instanceof SkerryError)) return error
   const lines = `lines ${batch[0]!.line} to ${batch.at(-1)!.line} of ${file}`
   const unsure = /^SKERRY_(NODE_UNREACHABLE|WRITE_UNSETTLED)$/.test(error.code)
-  const these = unsure ? 'these may be written or not' : 'none of these is written'
+  const these = unsure ? 'these may or may not have been written' : 'none of these is written'
   const before =
     done === 0
       ? 'nothing before them was'

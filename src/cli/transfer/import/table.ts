@@ -59,9 +59,7 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
   }
   const truths = columns.filter((each) => looksBoolean(records, each)).map(({ name }) => name)
   if (truths.length > 0)
-    options.note(
-      `these look like truth values, but stay text without --boolean: ${truths.join(', ')}`,
-    )
+    options.note(`these look like booleans, but stay text without --boolean: ${truths.join(', ')}`)
   return rows
 }
 
@@ -89,7 +87,7 @@ function truthIn(cell: string, name: string, line: number, file: string): string
   if (text === '') return 'null'
   if (/^(true|t|yes|y|1|wahr|ja|vrai|oui|verdadero|sí)$/i.test(text)) return 'true'
   if (/^(false|f|no|n|0|falsch|nein|faux|non|falso)$/i.test(text)) return 'false'
-  throw lineFault(file, line, `'${cell}' in '${name}' is no truth value; write true or false`)
+  throw lineFault(file, line, `'${cell}' in '${name}' is not a boolean; write true or false`)
 }
 
 function jsonIn(text: string, name: string, line: number, file: string): string {

@@ -21,7 +21,11 @@ export async function sheetLines(
   name: string | undefined,
 ): Promise<TableLine[]> {
   const unreadable = (error: unknown): never => {
-    throw lineFault(file, 1, `it is no sound .xlsx workbook; save it as CSV (${messageOf(error)})`)
+    throw lineFault(
+      file,
+      1,
+      `it is not a valid .xlsx workbook; save it as CSV (${messageOf(error)})`,
+    )
   }
   const { workbook, sheets } = await open(bytes).catch(unreadable)
   const wanted = sheets.filter((sheet) =>
