@@ -81,11 +81,7 @@ export async function runAction<Args, Paths>(
 ): Promise<Written> {
   const untyped = client as Client & { readonly [DEVICE_READS]?: DeviceReads }
   if (!glob.endsWith('/*') || isGlob(parentOf(glob)))
-    throw clientError(
-      'CLIENT_OPTION_INVALID',
-      'glob',
-      "a call goes to a glob with one *, such as 'book/*'",
-    )
+    throw clientError('CLIENT_OPTION_INVALID', 'glob', "use a glob with one *, such as 'book/*'")
   // The node gets the arguments as JSON, and the caller may change its objects.
   const json = jsonText(args ?? null)
   const device = untyped[DEVICE_READS]
@@ -134,7 +130,7 @@ async function guessOf(
     try {
       const found = await reading
       if ('complete' in found && found.complete === false)
-        throw clientError('OFFLINE', 'too little is kept')
+        throw clientError('OFFLINE', 'the action needs data that is not on this device')
       return found
     } catch (error) {
       lacksData = true

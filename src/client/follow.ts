@@ -126,7 +126,7 @@ function parsePage(text: string): FeedAnswer<FeedChange> {
     const { cursor, more } = JSON.parse(text) as FeedAnswer<unknown>
     return { changes: elementsIn(fieldsIn(text).get('changes')!).map(parseChange), cursor, more }
   } catch {
-    throw clientError('ANSWER_INVALID', 'it is no page of the feed')
+    throw clientError('ANSWER_INVALID', 'it is not a page of the feed')
   }
 }
 
@@ -147,7 +147,7 @@ function errorOf({ status, text }: { status: number; text: string }): ClientErro
   try {
     refusal = { ...(JSON.parse(text) as Refusal), status }
   } catch {
-    return clientError('ANSWER_INVALID', `it has the status ${status}, and is no JSON`)
+    return clientError('ANSWER_INVALID', `it has the status ${status}, and is not JSON`)
   }
   return lacksRoute(refusal, FEED_ROUTE)
     ? transferError('FEED_UNSUPPORTED')

@@ -110,7 +110,7 @@ export function resolveClientOptions(
   }
   const { token, onToken, offline = false, directory = 'skerry-client' } = options
   if (onToken !== undefined && typeof onToken !== 'function')
-    throw clientError('CLIENT_OPTION_INVALID', 'onToken', 'it is no function')
+    throw clientError('CLIENT_OPTION_INVALID', 'onToken', 'it must be a function')
   const { WebSocket = platform.globals.WebSocket } = options
   if (WebSocket === undefined) {
     throw clientError(
@@ -175,7 +175,8 @@ function offlineOptionsOf({
 }: AnyClientOptions) {
   for (const [name, value] of Object.entries({ keep, storage, migrations }))
     if (offline === false && value) refuse(name, 'it needs offline')
-  if (storage !== undefined && typeof storage !== 'function') refuse('storage', 'it is no function')
+  if (storage !== undefined && typeof storage !== 'function')
+    refuse('storage', 'it must be a function')
   if (encryption !== undefined) {
     const fields = Object.entries(encryption ?? {}).map(
       ([name, value]) => `${name} ${typeof value}`,

@@ -104,7 +104,7 @@ class Membership<T> implements Watched<ClientError> {
   constructor(client: PresenceClient, path: string, data: T | null) {
     const open = (client as ChannelOpener | undefined)?.[OPEN_CHANNEL]
     if (!open) throw clientError('CLIENT_OPTION_INVALID', 'client', 'use the result of connect()')
-    const fault = typeof path === 'string' ? pathFault(path) : 'it is no text'
+    const fault = typeof path === 'string' ? pathFault(path) : 'it must be a string'
     if (fault) throw clientError('CLIENT_OPTION_INVALID', 'path', fault)
     this.#want(data)
     this.#client = client

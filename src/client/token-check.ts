@@ -46,7 +46,7 @@ async function refusalIn(
 ): Promise<{ refusal: ClientError; isFromNode: boolean }> {
   let isFromNode = false
   let reason: string | undefined
-  let message = 'the node needs a token that is valid; sign in again'
+  let message = 'authentication failed; sign in again'
   try {
     const body = (await answer.json()) as Refusal
     reason = body.reason

@@ -6,7 +6,7 @@ import type { Globals } from './platform.ts'
  * `.` is resolved against the page, as `fetch` does.
  */
 export function liveUrl(address: string, { document, location }: Globals): string {
-  if (typeof address !== 'string') refuse('it is no text')
+  if (typeof address !== 'string') refuse('it must be a string')
   const isRelative = /^[/\\.]/.test(address)
   const page = isRelative ? (document?.baseURI ?? location?.href) : undefined
   if (isRelative && page === undefined && !address.startsWith('//'))

@@ -225,7 +225,8 @@ export function written(paths: readonly string[], outcome: WriteOutcome): Writte
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function assertText(path: unknown): void {
-  if (typeof path !== 'string') throw clientError('CLIENT_OPTION_INVALID', 'path', 'it is no text')
+  if (typeof path !== 'string')
+    throw clientError('CLIENT_OPTION_INVALID', 'path', 'it must be a string')
 }
 
 /** @throws SKERRY_VALUE_INVALID */

@@ -296,7 +296,7 @@ function jsonOf<T>({ ok, status }: HttpResponse, text: string): T {
   try {
     parsed = JSON.parse(text)
   } catch {
-    throw clientError('ANSWER_INVALID', `it has the status ${status}, and is no JSON`)
+    throw clientError('ANSWER_INVALID', `it has the status ${status}, and is not JSON`)
   }
   if (ok) return parsed as T
   const refusal = { ...(parsed as Refusal), status }

@@ -171,7 +171,7 @@ export class Offline {
     const json = batchJson(drafts)
     assertSendable(json)
     if (commit !== undefined) {
-      const why = 'with offline, nobody waits for nodes; connect without'
+      const why = 'it needs a client without the option offline'
       throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
     }
     // The outbox gets a copy, since the caller may change its objects.
@@ -366,7 +366,7 @@ export class Offline {
       replica.whenLoaded(() => local(replica, true)),
     )
     if (part) return part
-    throw clientError('OFFLINE', `too little is kept of '${patternOf(target)}'`)
+    throw clientError('OFFLINE', `'${patternOf(target)}' is not fully stored on this device`)
   }
 
   #failed(error: unknown): void {

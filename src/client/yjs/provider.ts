@@ -95,10 +95,11 @@ export class SkerryProvider extends ProviderEmitter {
     assertPath(path)
     if (typeof options !== 'object') refuse('options', 'use an object, such as { initial }')
     for (const name of Object.keys(unknown)) refuse(name, 'it is unknown')
-    if (!(doc instanceof Y.Doc)) refuse('doc', 'it is no Y.Doc, or the app has two copies of Yjs')
+    if (!(doc instanceof Y.Doc))
+      refuse('doc', 'it is not a Y.Doc, or the app has two copies of Yjs')
     if (awareness && awareness.doc !== doc)
       refuse('awareness', 'use new Awareness(doc) of this doc')
-    if (initial && typeof initial !== 'function') refuse('initial', 'it is no function')
+    if (initial && typeof initial !== 'function') refuse('initial', 'it must be a function')
     if (!Number.isFinite(saveMs) || saveMs < 0 || saveMs > MAX_SAVE_MS)
       refuse('saveMs', `it must be from 0 to ${MAX_SAVE_MS}`)
     this.doc = doc
@@ -414,7 +415,7 @@ export async function deleteDocument(client: AnyClient, path: string): Promise<v
     .catch((error: ClientError) => (error.code === 'SKERRY_OFFLINE' ? [] : Promise.reject(error)))
   if (user.state === 'ended') throw clientError('USER_CHANGED')
   const other = entries.find(({ index, data }) => index !== DELETION_MARKER && !isYjsChunk(data))
-  if (other) refuse('path', `it holds '${other.path}', which is no part of a document`)
+  if (other) refuse('path', `it holds '${other.path}', which is not part of a document`)
   await (client as Client).batch([
     { op: 'delete', path: `${path}/*` },
     { op: 'set', path: `${path}/${DELETION_MARKER}`, data: { v: 1 } },
@@ -422,7 +423,7 @@ export async function deleteDocument(client: AnyClient, path: string): Promise<v
 }
 
 function assertPath(path: unknown): void {
-  const fault = typeof path === 'string' ? pathFault(path) : 'it is no text'
+  const fault = typeof path === 'string' ? pathFault(path) : 'it must be a string'
   if (fault) refuse('path', fault)
 }
 

@@ -3,7 +3,7 @@ export const clientErrors = {
   OFFLINE: {
     status: 503,
     message: (what: string) =>
-      `there is no connection to the node, and ${what}; try again when there is one`,
+      `there is no connection to the node, and ${what}; try again once connected`,
   },
   CONDITION_UNCHECKED: {
     status: 503,
@@ -13,16 +13,16 @@ export const clientErrors = {
   CONNECTION_LOST: {
     status: 503,
     message: () =>
-      'the connection ended before the node answered, so the write may have taken effect; read before you repeat it',
+      'the connection ended before the node answered, so the write may have taken effect; read before you retry',
   },
   CLIENT_UNREACHED: {
     status: 503,
     message: (url: string) =>
-      `no connection to ${url}; check address and token, and that the node allows the origin of this page`,
+      `no connection to ${url}; check the address, the token, and that the node allows this page's origin`,
   },
   ANSWER_INVALID: {
     status: 502,
-    message: (why: string) => `the node's message can't be understood: ${why}`,
+    message: (why: string) => `invalid response from the node: ${why}`,
   },
   FIND_UNSUPPORTED: {
     status: 501,
@@ -30,21 +30,20 @@ export const clientErrors = {
   },
   CLIENT_BUSY: {
     status: 503,
-    message: (limit: number) =>
-      `${limit} requests wait for an answer already; send fewer at a time`,
+    message: (limit: number) => `${limit} requests are already pending; send fewer at a time`,
   },
   CLIENT_CLOSED: {
     status: 503,
-    message: () => 'the client is closed; connect anew',
+    message: () => 'the client is closed; call connect() again',
   },
   CLIENT_ERASED: {
     status: 410,
-    message: () => "the user's data was erased from this device, as at a sign-out; connect anew",
+    message: () => "the user's data was erased from this device, as at a sign-out; connect again",
   },
   CLIENT_LOAD_FAILED: {
     status: 503,
     message: (why: string) =>
-      `a part of the client's code could not be loaded (${why}); try again when the page's server is in reach, or reload the page`,
+      `a part of the client's code could not be loaded (${why}); try again when the app's server is reachable, or reload the page`,
   },
   CLIENT_OPTION_INVALID: {
     status: 400,
@@ -78,24 +77,24 @@ export const clientErrors = {
   WRITE_TOO_LARGE: {
     status: 413,
     message: (limit: number) =>
-      `the write has more than ${limit} bytes, and no node takes it; split it over several paths`,
+      `the write exceeds the limit of ${limit} bytes; split it over several paths`,
   },
   APPLIED_UNSUPPORTED: {
     status: 501,
-    message: () => 'the node is too old to take reports; update it',
+    message: () => 'the node is too old for reports; update it',
   },
   BATCH_UNSUPPORTED: {
     status: 400,
-    message: () => 'the node takes no batch or add from a client; upgrade it',
+    message: () => 'the node is too old for batch and add; upgrade it',
   },
   WRITES_UNSENT: {
     status: 409,
     message: (count: number) =>
-      `this device has the only copy of unsent writes or files (${count}); have them delivered first, or remove them with { unsent: true }`,
+      `this device has the only copy of unsent writes or files (${count}); sync them first, or discard them with { unsent: true }`,
   },
   STORAGE_FAILED: {
     status: 507,
     message: (why: string, isFull: boolean) =>
-      `the storage of this device failed: ${why}; nothing was written, ${isFull ? 'make room and try again' : 'try again, and reload the app if it goes on failing'}`,
+      `the storage of this device failed: ${why}; nothing was written, ${isFull ? 'free some space and try again' : 'try again, and reload the app if it keeps failing'}`,
   },
 } as const

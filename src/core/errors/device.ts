@@ -12,21 +12,22 @@ export const deviceErrors = {
   CLIENT_OUTBOX_FULL: {
     status: 507,
     message: (limit: number) =>
-      `${limit} writes are kept on this device already, as there was no connection or a node refused them; look at sync.state before you write more`,
+      `${limit} unsent or refused writes fill this device's outbox; connect, or dismiss the refused ones in sync.state`,
   },
   FILE_UNATTACHED: {
     status: 409,
-    message: (path: string) => `'${path}' is written without its file; put it, or ask an operator`,
+    message: (path: string) =>
+      `'${path}' was written without its file; upload it, or ask an operator`,
   },
   ERASE_INCOMPLETE: {
     status: 409,
     message: () =>
-      "data stays on this device, since it includes another user's unsent writes or files; have them delivered, or erase with that user's token",
+      "data stays on this device, since it includes another user's unsent writes or files; sync them first, or erase with that user's token",
   },
   ERASE_USER_UNKNOWN: {
     status: 409,
     message: () =>
-      "no node has named this token's user, so the data of their earlier tokens stays on this device; erase again while connected, or without a token",
+      "no node has identified this token's user, so the data of their earlier tokens stays on this device; erase again while connected, or without a token",
   },
   STORAGE_ENCRYPTED: {
     status: 403,
@@ -40,7 +41,7 @@ export const deviceErrors = {
   COMPACTION_FAILED: {
     status: 507,
     message: (why: string) =>
-      `the storage's file could not be compacted (${why}), so removed data may stay in it; make room, and close other programs that have it open`,
+      `the storage's file could not be compacted (${why}), so removed data may stay in it; free some space, and close other programs that have it open`,
   },
   RETRY_PENDING: {
     status: 409,

@@ -2,7 +2,7 @@
 export const documentErrors = {
   DOCUMENT_CLOSED: {
     status: 409,
-    message: (path: string) => `the provider of '${path}' was destroyed; make a new one`,
+    message: (path: string) => `the provider of '${path}' was destroyed; create a new one`,
   },
   DOCUMENT_DAMAGED: {
     status: 422,

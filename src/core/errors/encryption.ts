@@ -3,12 +3,12 @@ export const encryptionErrors = {
   ENCRYPTION_KEY_UNAVAILABLE: {
     status: 503,
     message: (why: string) =>
-      `the option encryption gave no key (${why}); nothing was read or written, and the client asks again`,
+      `the option encryption returned no key (${why}); nothing was read or written, and the client will ask again`,
   },
   ENCRYPTION_KEY_WRONG: {
     status: 403,
     message: () =>
-      "this key or passphrase does not open the device's storage; give the right one, and repeat the call",
+      "this key or passphrase does not open the device's storage; pass the correct one, and try again",
   },
   STORAGE_DAMAGED: {
     status: 500,

@@ -7,7 +7,7 @@ export const presenceErrors = {
   },
   PRESENCE_FULL: {
     status: 503,
-    message: (limit: number) => `this room shows ${limit} members already; use smaller rooms`,
+    message: (limit: number) => `this room is full, with ${limit} members; use smaller rooms`,
   },
   PRESENCE_TOO_LARGE: {
     status: 413,

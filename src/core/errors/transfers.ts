@@ -6,11 +6,11 @@ export const transferErrors = {
   },
   FEED_UNSUPPORTED: {
     status: 501,
-    message: () => 'the node is too old to be followed; update it',
+    message: () => 'the node is too old for the change feed; update it',
   },
   FILE_DAMAGED: {
     status: 422,
-    message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,
+    message: (file: string) => `the bytes don't match the hash ${file}; upload the file again`,
   },
   FILE_UNREADABLE: {
     status: 400,
@@ -19,6 +19,6 @@ export const transferErrors = {
   },
   TRANSFER_STALLED: {
     status: 503,
-    message: (why: string) => `the file makes no progress: ${why}; try again to resume`,
+    message: (why: string) => `the transfer has stalled: ${why}; try again to resume`,
   },
 } as const

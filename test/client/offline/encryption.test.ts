@@ -550,7 +550,7 @@ describe('a plain storage', () => {
       (name) => name === `${SEALED} bytes of files` && Promise.reject(new Error('quota')),
     )
     const client = phone.open({ ...ON, storage })
-    await expect(client.set('b', 1)).rejects.toThrow('make room')
+    await expect(client.set('b', 1)).rejects.toThrow('free some space')
     await client.close()
     expect(await phone.reports({})).toEqual(['a'])
   })

@@ -105,9 +105,9 @@ describe('IndexedDB that fails to open', () => {
     [
       'UnknownError',
       'Connection to Indexed Database server lost.',
-      /reload the app if it goes on failing$/,
+      /reload the app if it keeps failing$/,
     ],
-    ['QuotaExceededError', '', /make room and try again$/],
+    ['QuotaExceededError', '', /free some space and try again$/],
   ])('with %s (%s) gives %s', async (name, message, expected) => {
     expect(await opened(new DOMException(message, name))).toMatch(expected)
   })

@@ -64,7 +64,7 @@ describe('the device', () => {
     const list = await client.list('a/*', { where: { n: 2 } })
     expect([list.map(({ path }) => path), list.source]).toEqual([['a/2'], 'device'])
     expect(await client.count('a/*', { sum: 'n' })).toEqual({ count: 2, sum: 3, source: 'device' })
-    await expect(client.count('b/*')).rejects.toThrow("too little is kept of 'b/*'")
+    await expect(client.count('b/*')).rejects.toThrow("'b/*' is not fully stored on this device")
   })
 
   test('shows a pending write over what the node answers, as it was when it was made', async () => {
