@@ -167,7 +167,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.instance }} can not read a file of tokens, keys or certificates.'
-          description: It goes on with what it read before. The log names the file.
+          description: It keeps using the last version that it could read. The log names the file.
 
       - alert: SkerryKeeperMissing
         expr: max by (job) (skerry_cluster_keepers_missing) > 0

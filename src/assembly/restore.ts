@@ -144,7 +144,7 @@ async function recordsFileOf(
     name = ENCRYPTED_FILE
   }
   if ((await sha256(join(dir, name))) !== manifest.sha256)
-    throw skerryError('BACKUP_INVALID', `${name} is not the file that it was`)
+    throw skerryError('BACKUP_INVALID', `${name} has changed since the backup was taken`)
   return { file: join(dir, name), decrypt }
 }
 
@@ -184,10 +184,7 @@ async function restoreRecords(
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()
     if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))
-      throw skerryError(
-        'BACKUP_INVALID',
-        `its records are not those that ${MANIFEST_FILE} describes`,
-      )
+      throw skerryError('BACKUP_INVALID', `its records don't match ${MANIFEST_FILE}`)
     return { hasFollowers, hasAccounts }
   } finally {
     for (const engine of engines.values()) await engine.close()
@@ -222,11 +219,11 @@ export async function readManifest(dir: string): Promise<AnyManifest> {
   } catch (error) {
     const why =
       (error as NodeJS.ErrnoException).code === 'ENOENT'
-        ? `'${dir}' has no ${MANIFEST_FILE}, so it is no finished backup; after backup --keep or a schedule, name one of the dated folders`
+        ? `'${dir}' has no ${MANIFEST_FILE}, so it is not a finished backup; after backup --keep or a schedule, name one of the dated folders`
         : `${MANIFEST_FILE}: ${messageOf(error)}`
     throw skerryErrorFrom(error, 'BACKUP_INVALID', why)
   }
-  throw skerryError('BACKUP_INVALID', `${MANIFEST_FILE} is not one of this version`)
+  throw skerryError('BACKUP_INVALID', `${MANIFEST_FILE} has a format that this version can't read`)
 }
 
 async function sha256(file: string): Promise<string> {

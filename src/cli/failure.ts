@@ -26,7 +26,7 @@ export function failureOf(thrown: unknown, command: string): Failure {
     const { code, message } = thrown
     return { exitCode: USAGE.test(code) ? 2 : 1, line: `${code}: ${oneLine(message)}` }
   }
-  const advice = 'nobody foresaw this; set NODE_DEBUG=skerry to see where it comes from'
+  const advice = 'this is unexpected; set NODE_DEBUG=skerry to see the stack trace'
   return { exitCode: 1, line: `SKERRY_INTERNAL: ${oneLine(messageOf(thrown))}; ${advice}` }
 }
 

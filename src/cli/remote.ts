@@ -197,8 +197,7 @@ function checkedToken(token: string | undefined): string | undefined {
   const trimmed = token?.trim() ?? ''
   if (trimmed === '') return undefined
   if (/^[\x21-\x7e]+$/.test(trimmed)) return trimmed
-  const why =
-    'it has a space or another character that no token has; see what --token or SKERRY_TOKEN holds'
+  const why = 'it contains a space or another invalid character; check --token or SKERRY_TOKEN'
   throw skerryError('OPTION_INVALID', '--token', '…', why)
 }
 
@@ -227,7 +226,7 @@ export function refused(code: string, status: number, message: string): SkerryEr
   // Replace the node's advice, which is meant for programs and browsers.
   const said =
     code === 'SKERRY_UNAUTHENTICATED'
-      ? message.replace(/[^;]*$/, ' name one by SKERRY_TOKEN or --token')
+      ? message.replace(/[^;]*$/, ' pass a valid token by SKERRY_TOKEN or --token')
       : message
   return new SkerryError(code as SkerryError['code'], status, said)
 }

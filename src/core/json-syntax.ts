@@ -11,13 +11,13 @@ export interface Fault {
 
 /** The error message for each kind of expected token. */
 const EXPECTED = {
-  value: 'a value should stand here',
-  element: 'a value or ] should stand here',
-  name: 'a name in double quotes should stand here',
-  member: 'a name in double quotes or } should stand here',
-  colon: 'a colon should stand here',
-  comma: 'a comma or the end of the list should stand here',
-  end: 'nothing more should stand here',
+  value: 'expected a value',
+  element: 'expected a value or ]',
+  name: 'expected a name in double quotes',
+  member: 'expected a name in double quotes or }',
+  colon: 'expected a colon',
+  comma: 'expected a comma or the end of the list',
+  end: 'expected the end of the JSON',
 } as const
 type Expected = keyof typeof EXPECTED
 
@@ -108,13 +108,13 @@ class Scan {
     for (; this.#at < this.#text.length; this.#at++) {
       const one = this.#text[this.#at]!
       if (one === '"') return this.#next(expected)
-      if (one < ' ') return this.#refuse('the text before this needs a " at its end')
+      if (one < ' ') return this.#refuse('the string before this needs a closing "')
       if (one !== '\\') continue
-      if (!this.#pass(ESCAPE)) return this.#refuse('a \\ in a text is written \\\\')
+      if (!this.#pass(ESCAPE)) return this.#refuse('a \\ in a string is written \\\\')
       this.#at--
     }
     this.#at = start
-    return this.#refuse('this text needs a " at its end')
+    return this.#refuse('this string needs a closing "')
   }
 
   #refuse(says: string): false {

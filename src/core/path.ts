@@ -80,9 +80,9 @@ function faultOf(pattern: string): string | undefined {
   for (const segment of segments) {
     if (segment === '') return 'it has an empty segment'
     if (segment === '.' || segment === '..') return `'${segment}' can't be a segment`
-    if (segment.slice(0, -1).includes('*')) return 'a * stands for a segment, or for the end of one'
+    if (segment.slice(0, -1).includes('*')) return 'a * must be a whole segment, or the end of one'
   }
-  if (UNPRINTABLE.test(pattern)) return 'it holds a control character or half of a character'
+  if (UNPRINTABLE.test(pattern)) return 'it contains a control character or an unpaired surrogate'
   return undefined
 }
 
@@ -109,7 +109,7 @@ export { faultOf as patternFault }
 
 /** Validates the path of one entry. Returns the reason if it is invalid. */
 export function pathFault(path: string): string | undefined {
-  return isGlob(path) ? 'it must not hold a *' : faultOf(path)
+  return isGlob(path) ? 'it must not contain a *' : faultOf(path)
 }
 
 /** True if the path is reserved for the server's own routes. */
@@ -144,7 +144,7 @@ export function assertDeletable(pattern: string): void {
 export function assertWritable(pattern: string): void {
   assertPattern(pattern)
   if (isGlob(pattern) && !isCollection(pattern)) {
-    throw skerryError('PATH_INVALID', pattern, 'a write takes one *, as its last segment')
+    throw skerryError('PATH_INVALID', pattern, 'a write allows only one *, as its last segment')
   }
   if (isReserved(pattern)) throw skerryError('PATH_RESERVED', pattern)
 }
@@ -156,7 +156,7 @@ export function assertWritable(pattern: string): void {
 export function assertKey(key: string): void {
   if (key === EVERYTHING) return
   assertPattern(isSubtree(key) ? key.slice(0, -SUBTREE.length) : key)
-  if (/[^/*]\*/.test(key)) throw skerryError('PATH_INVALID', key, 'a * stands for a whole segment')
+  if (/[^/*]\*/.test(key)) throw skerryError('PATH_INVALID', key, 'a * must be a whole segment')
   if (isReserved(key)) throw skerryError('PATH_RESERVED', key)
 }
 

@@ -110,7 +110,7 @@ export class AccessControl {
     app.addHook('onRequest', (request, reply, done) => {
       const { host } = request.headers
       if (host === undefined && request.raw.httpVersion !== '1.0') {
-        throw skerryError('REQUEST_INVALID', 'it names no host; send the header Host')
+        throw skerryError('REQUEST_INVALID', 'the header Host is missing')
       }
       this.#hosts.assertPermitted(host)
       this.#proxyWarning.check(request.raw)

@@ -15,13 +15,18 @@ export function logDisk(logger: Logger, { disk }: Pick<Store, 'disk'>): void {
   if (disk === undefined) return
   const medium = disk.medium ? MEDIA[disk.medium] : 'the disk'
   const log: TroubleListener = (trouble) => {
-    if (trouble === undefined) return logger.info({}, `${medium} takes writes again`)
+    if (trouble === undefined) return logger.info({}, `${medium} is writable again`)
     const { kind, why } = trouble
-    if (kind === 'full') logger.error({ why }, `${medium} is full: only deletes are taken`)
-    else if (trouble.isLocked) logger.error({}, `${why}: reads go on, and writes once it lets go`)
+    if (kind === 'full') logger.error({ why }, `${medium} is full: only deletes are accepted`)
+    else if (trouble.isLocked)
+      logger.error({}, `${why}: reads still work, and writes resume once the lock is released`)
     else if (trouble.refusal)
       logger.error({ why }, `this server can't use ${medium} now, and tries again`)
-    else logger.error({ why }, `${medium} takes no writes: reads go on, and it is tried again`)
+    else
+      logger.error(
+        { why },
+        `${medium} is not writable: reads still work, and the node keeps trying`,
+      )
   }
   if (disk.trouble !== undefined) log(disk.trouble)
   disk.watch(log)
@@ -33,7 +38,7 @@ export async function warnIfOnNetwork(directory: string, logger?: Logger): Promi
   // A system that can't name the type may still have a good disk.
   const type = await networkFileSystemOf(directory).catch(() => undefined)
   if (type === undefined) return
-  const message = `the data directory lies on ${type}, where it can be damaged: move it to a local disk`
+  const message = `the data directory is on ${type}, where it can be damaged: move it to a local disk`
   warnOperator(logger, { directory }, message)
 }
 

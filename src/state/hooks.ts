@@ -40,7 +40,7 @@ export class Hooks {
       const answer = run()
       if (answer instanceof Promise) {
         answer.catch(() => undefined)
-        throw new TypeError('it returned a promise, and must answer at once')
+        throw new TypeError('it returned a promise, but must be synchronous')
       }
       return answer
     } catch (error) {

@@ -305,7 +305,7 @@ export class State extends Queries {
     array?: unknown,
   ): Promise<number> {
     if (typeof options === 'function')
-      throw skerryError('CONDITION_INVALID', "a function selects nothing; use 'where'")
+      throw skerryError('CONDITION_INVALID', "a function can't select entries; use 'where'")
     reportMistake(deleteMistake(pattern, options, array), this.parts.doubt)
     const result = await this.#write({ op: 'delete', path: pattern }, options)
     return 'deleted' in result ? result.deleted : 0

@@ -42,7 +42,7 @@ test('a wrong identity or a cut file restores nothing, and the error says which 
 
   const cut = readFileSync(`${dir}/${FILE}`).subarray(0, -1)
   writeFileSync(`${dir}/${FILE}`, cut)
-  expect(await failure('--identity', key.file)).toContain('is not the file that it was')
+  expect(await failure('--identity', key.file)).toContain('has changed since the backup was taken')
   const manifest = JSON.parse(readFileSync(`${dir}/backup.json`, 'utf8')) as object
   const sha256 = createHash('sha256').update(cut).digest('hex')
   writeFileSync(`${dir}/backup.json`, JSON.stringify({ ...manifest, sha256 }))
@@ -107,6 +107,6 @@ test('decrypted records of another node are refused, although their number fits'
     `${dir}/${MANIFEST_FILE}`,
     JSON.stringify({ ...manifestIn(dir), records, node: 'other' }),
   )
-  expect((await run(['restore', dir, '--data', data])).stderr).toContain('are not those')
+  expect((await run(['restore', dir, '--data', data])).stderr).toContain("records don't match")
   expect(readdirSync(data)).toEqual([])
 })

@@ -26,12 +26,12 @@ const SERVERS: Readonly<Record<string, (response: ServerResponse) => void>> = {
 
 /** The line with which a command ends, by the server that it asked. */
 const SAID: Readonly<Record<string, RegExp>> = {
-  html: /^SKERRY_NODE_FOREIGN: .*the server at \S+ is no Skerry node: it answered 200 with the page 'Guest network'; maybe this network wants you to sign in first; name a node with --url/m,
+  html: /^SKERRY_NODE_FOREIGN: .*the server at \S+ is not a Skerry node: it answered 200 with the page 'Guest network'; maybe this network wants you to sign in first; name a node with --url/m,
   json: /^SKERRY_NODE_FOREIGN: .* it answered 200: \{"ok":true\}; name a node with --url/m,
   redirect: /^SKERRY_NODE_FOREIGN: .* it redirects to \S+\/html\/login, which answered 200 with/m,
   cut: /^SKERRY_NODE_UNREACHABLE: .*the answer of \S+ was cut off: /m,
   silent: /^SKERRY_NODE_UNREACHABLE: .* it took too long to answer; --timeout-ms sets/m,
-  token: /^SKERRY_UNAUTHENTICATED: .*; name one by SKERRY_TOKEN or --token/m,
+  token: /^SKERRY_UNAUTHENTICATED: .*; pass a valid token by SKERRY_TOKEN or --token/m,
 }
 
 /** Every command that asks a node, with arguments that a node would take. */

@@ -92,7 +92,9 @@ test('a token is shown without the line end of its file, and never repeated', as
   for (const token of ['my secret', 'se\0cret', 'secr\u00e9t']) {
     const ending = await run(['get', 'a', '--url', url, '--token', token.replace('\0', '\t')])
     expect(ending).toMatchObject({ code: 2, stdout: '' })
-    expect(ending.stderr).toMatch(/^SKERRY_OPTION_INVALID: option '--token' can't be …: it has a/)
+    expect(ending.stderr).toMatch(
+      /^SKERRY_OPTION_INVALID: option '--token' can't be …: it contains a/,
+    )
   }
 })
 
@@ -105,7 +107,9 @@ test('a command that needs a token says by which flag it takes one', async () =>
     expect(await run([command, 'a', '--url', url])).toMatchObject({
       ...{
         code: 1,
-        stderr: expect.stringMatching(/; name one by SKERRY_TOKEN or --token\n$/) as string,
+        stderr: expect.stringMatching(
+          /; pass a valid token by SKERRY_TOKEN or --token\n$/,
+        ) as string,
       },
     })
   }

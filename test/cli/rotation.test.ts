@@ -74,7 +74,9 @@ test('no old backup is removed while the node reports that it started with an em
   const empty = await onDisk(scratchDir(), port)
   await expect.poll(() => empty.status().sync.beganEmpty).toBeDefined()
   await backUp(empty, parent, '1')
-  expect((await backUp(empty, parent, '1')).stderr).toContain('the node began empty')
+  expect((await backUp(empty, parent, '1')).stderr).toContain(
+    'the node started with an empty data directory',
+  )
   expect(await readdir(parent)).toHaveLength(2)
   await run(['recover', '--done', '--url', empty.url])
   const { name } = await backUp(empty, parent, '1')

@@ -46,7 +46,7 @@ test('a node stops when the process that forked it is gone', async () => {
   expect(await once(node, 'exit')).toEqual([0, null])
   // With --json, the log is JSON on a terminal too.
   expect(await log).toMatch(/"reason":"parent gone".*\n(.*\n)*.*"msg":"stopped"}\n$/)
-  expect(await log).not.toContain('a new node begins')
+  expect(await log).not.toContain('starts as a new node')
 })
 
 test('a watch prints the entries of its period, the oldest first, and those that leave', async () => {

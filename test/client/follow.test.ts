@@ -5,7 +5,7 @@ import { system } from '../../src/client/system.ts'
 
 const refusal = (message: string) =>
   Response.json({ code: 'SKERRY_UNAUTHENTICATED', message }, { status: 401 })
-const changed = () => refusal('the token was withdrawn, or its rights have changed')
+const changed = () => refusal('the token was revoked, or its rights have changed')
 
 /** Follows the feed of a node that gives these answers, and resolves to the first change. */
 function firstChange(...answers: Response[]) {

@@ -218,7 +218,7 @@ describe('an entry from a peer', () => {
 
   test.each<[string, Partial<Entry>]>([
     ['segment', { path: 'a//b' }],
-    ['must not hold', { path: 'a/*' }],
+    ['must not contain', { path: 'a/*' }],
     ['reserved', { path: 'metrics/a' }],
     ['negative', { created: -1n }],
     ['negative', { updated: -1n }],

@@ -81,8 +81,8 @@ describe('a path', () => {
     ['a\nb', 'control character'],
     ['a\0', 'control character'],
     ['a/\x7f', 'control character'],
-    ['\ud83d', 'half of a character'],
-    ['a/*/b', 'must not hold'],
+    ['\ud83d', 'unpaired surrogate'],
+    ['a/*/b', 'must not contain'],
     ['a'.repeat(MAX_PATH_LENGTH + 1), 'longer'],
     [
       Array(MAX_SEGMENTS + 1)

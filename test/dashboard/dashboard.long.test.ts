@@ -156,7 +156,7 @@ test('in Chromium: what the node refuses is shown with its code, and nothing typ
   const area = dashboard.editor.locator('textarea')
   await area.fill('{"half":')
   await area.press('Control+Enter')
-  await dashboard.shows('Line 1, column 9: a value should stand here.')
+  await dashboard.shows('Line 1, column 9: expected a value.')
   await area.fill('1e999999')
   await area.press('Escape')
   await dashboard.button('Go on editing').click()

@@ -8,18 +8,18 @@ import {
 } from '../../src/dashboard/data/merge.ts'
 
 test.each([
-  ['', 1, 1, 'a value should'],
-  ['{"half":', 1, 9, 'a value should'],
-  ['{\n  "a": 1,\n}', 3, 1, 'a name in double quotes should'],
+  ['', 1, 1, 'expected a value'],
+  ['{"half":', 1, 9, 'expected a value'],
+  ['{\n  "a": 1,\n}', 3, 1, 'expected a name in double quotes'],
   ['{a: 1}', 1, 2, 'a name in double quotes or }'],
   ['{"a" 1}', 1, 6, 'a colon'],
   ['{"a": 1 "b": 2}', 1, 9, 'a comma or the end'],
   ['[1, 2', 1, 6, 'a comma or the end'],
   ['[01]', 1, 2, 'a value or ]'],
-  ['[1, nul]', 1, 5, 'a value should'],
-  ['[1] 2', 1, 5, 'nothing more'],
-  ['["open]', 1, 2, 'needs a "'],
-  ['["a\n"]', 1, 4, 'needs a "'],
+  ['[1, nul]', 1, 5, 'expected a value'],
+  ['[1] 2', 1, 5, 'expected the end'],
+  ['["open]', 1, 2, 'needs a closing "'],
+  ['["a\n"]', 1, 4, 'needs a closing "'],
   [String.raw`["\x"]`, 1, 3, String.raw`written \\`],
 ])(
   'the JSON syntax error in %j is reported with its line and column',

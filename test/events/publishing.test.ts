@@ -40,7 +40,7 @@ test('a publisher gets a conflict for a used key, and learns neither its event n
   const key = generateKey()
   expect((await post(node, `?key=${key}`, 'secret', admin)).text).toContain('["north"]')
   expect((await post(node, '', 1, sensor)).text).toContain('"replicas":["a node"]')
-  expect((await post(node, '', 1, app)).text).toContain("lacks the permission to 'publish'")
+  expect((await post(node, '', 1, app)).text).toContain("lacks the permission 'publish'")
   const both = async (key: string) => [
     await post(node, `?key=${key}`, 1, sensor),
     await post(node, '/batch', [{ key, event: 1 }], sensor),

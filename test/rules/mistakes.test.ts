@@ -358,8 +358,8 @@ test('no check reveals what permissions or read filters hide', async () => {
 })
 
 test.each([
-  ['write', 'returned no object', () => true],
-  ['write', 'returned no object', (path: string) => path],
+  ['write', 'returned a value that is not an object', () => true],
+  ['write', 'returned a value that is not an object', (path: string) => path],
   ['write', 'returned false or an Error', () => new Error('secret')],
   ['write', 'changed the data', (_: string, data: { kind?: string }) => void delete data.kind],
   ['delete', 'returned false', () => false],

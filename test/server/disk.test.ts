@@ -49,8 +49,8 @@ test.each([
   for (const trouble of [FULL, FAILED, undefined]) become(trouble)
   expect(lines).toEqual([
     ['error', containing(`${name} is full`), { why: 'no space' }],
-    ['error', containing(`${name} takes no writes`), { why: 'EIO' }],
-    ['info', `${name} takes writes again`, {}],
+    ['error', containing(`${name} is not writable`), { why: 'EIO' }],
+    ['info', `${name} is writable again`, {}],
   ])
 })
 

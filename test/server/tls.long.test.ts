@@ -80,7 +80,7 @@ test('a new certificate is shown to new connections, and open ones go on', async
       .toContain(text)
 
   await writeFile(tls.cert, second.cert)
-  await told('kept as before')
+  await told('the previous version stays in use')
   expect((await ask(url, { agent })).status).toBe(200)
   await writeFile(tls.key, second.private)
   await told('was read again')

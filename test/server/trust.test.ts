@@ -263,5 +263,5 @@ test('a link that lacks its token says which option names the file', async () =>
   const server = await runningNode({ leader: url, peerTokenFile: 'not-there' })
   await expect
     .poll(() => server.status().sync.waiting[0]?.lastError)
-    .toMatch(/'peerTokenFile' can't be read: there is no file/)
+    .toMatch(/'peerTokenFile' can't be read: there is no such file/)
 })

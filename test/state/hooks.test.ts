@@ -40,7 +40,7 @@ test.each<[keyof Filter, (values: ValueState) => unknown, string]>([
     filters: { 'a/*': { [hook]: () => Promise.reject(new Error('mine')) } },
   })
   await fill(1)
-  const why = hook === 'beforeRead' ? 'mine' : 'it returned a promise, and must answer at once'
+  const why = hook === 'beforeRead' ? 'mine' : 'it returned a promise, but must be synchronous'
   await expect(use(values)).rejects.toMatchObject({
     message: `the ${hook} filter refused '${path}': ${why}`,
     cause: { message: why },

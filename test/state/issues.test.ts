@@ -67,7 +67,7 @@ test('the message names only the first problem, and a batch has the issues of it
   const data = { a: 'b', b: 'b', other: 1 }
   const error = await errorOf(values.set('a', data))
   expect(error.message).toBe(
-    "what is to be written to 'a' does not fit its schema: the data must have required property 'name'",
+    "the data for 'a' does not fit its schema: the data must have required property 'name'",
   )
   expect(error.issues).toEqual([
     { path: ['name'], message: 'is required' },

@@ -116,7 +116,7 @@ test('a patch that a library finds between two values turns one into the other, 
       const operations = jsonPatch.compare({ v: before }, { v: after })
       const patch = () => apply(JSON.stringify({ v: before }), operations)
       if (operations.some(({ path }) => prototypes.test(path))) {
-        expect(patch).toThrow('reaches for a prototype')
+        expect(patch).toThrow('refers to a prototype')
       } else {
         expect(JSON.parse(patch())).toEqual(JSON.parse(JSON.stringify({ v: after })))
       }

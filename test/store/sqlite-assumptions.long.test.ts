@@ -101,7 +101,7 @@ test('the start of an event log does not wait for a failing disk either', async 
     const failing = vi.spyOn(Session.prototype, method).mockRejectedValue(new Error('no room'))
     onTestFinished(() => failing.mockRestore())
   }
-  await expect(openEventLog(engine, { subject: 'shop' })).rejects.toThrow('takes no writes')
+  await expect(openEventLog(engine, { subject: 'shop' })).rejects.toThrow('is not writable')
 })
 
 // Before 3.51.3, SQLite can lose a commit if one connection makes a checkpoint while another writes.

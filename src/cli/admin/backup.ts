@@ -260,7 +260,7 @@ function emptyStartWarning(dir: string, { beforeEmptyStart = [] }: AnyManifest):
   if (first === undefined) return []
   const between = second ? `, and the last after an earlier empty start is ${second}` : ''
   return [
-    `This backup is of a node that began empty, so it may lack your data. The last backup of the earlier data is ${first}${between}.`,
+    `This backup is of a node that started with an empty data directory, so it may lack your data. The last backup of the earlier data is ${first}${between}.`,
   ]
 }
 

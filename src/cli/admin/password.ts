@@ -8,7 +8,8 @@ import { writeErr } from '../output.ts'
 export async function readPassword(fromStdin: boolean): Promise<string> {
   if (process.stdin.isTTY) return typedPassword()
   if (fromStdin) return (await stdinText()).replace(/\r?\n$/, '')
-  const why = 'there is no terminal to ask on; pipe the password in, with --password-stdin'
+  const why =
+    'there is no terminal for a password prompt; pipe the password in, with --password-stdin'
   throw skerryError('OPTION_INVALID', 'passwordStdin', false, why)
 }
 
@@ -27,7 +28,7 @@ async function typedPassword(): Promise<string> {
   try {
     const password = await ask('Password: ')
     if (password === (await ask('Once more: '))) return password
-    throw skerryError('OPTION_INVALID', 'password', '…', 'the two differ; try again')
+    throw skerryError('OPTION_INVALID', 'password', '…', 'the two passwords differ; try again')
   } finally {
     terminal.close()
   }

@@ -38,11 +38,7 @@ export function newToken(): { token: string; sha256: string } {
 /** @throws SKERRY_FILE_FAILED if the token file is missing */
 export function assertThere(file: string): void {
   if (existsSync(file)) return
-  throw skerryError(
-    'FILE_FAILED',
-    file,
-    'there is no such file; name the right one by --token-file',
-  )
+  throw skerryError('FILE_FAILED', file, 'there is no such file; check --token-file')
 }
 
 /** @throws SKERRY_FILE_FAILED if the file is missing or has a mistake */

@@ -69,11 +69,11 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
       'OPTION_INVALID',
       'name',
       name,
-      "give it a permission, such as --read 'prices/*'",
+      "the token has no permission; add one, such as --read 'prices/*'",
     )
   }
   if (expires !== undefined && Date.parse(momentIn(expires) ?? '') <= Date.now()) {
-    const why = 'that has passed already; a date alone means the start of that day'
+    const why = 'that time is in the past; a date alone means the start of that day'
     throw skerryError('OPTION_INVALID', 'expires', expires, why)
   }
   const { token, sha256 } = newToken()

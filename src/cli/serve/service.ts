@@ -16,7 +16,8 @@ const STOP_LIMIT_MS = 10_000
 /** The time that a node keeps serving after SIGTERM in Kubernetes, which still routes requests to it for a moment. */
 const POD_DRAIN_MS = 5000
 
-const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
+const NEW_NODE =
+  'no data was found, so this starts as a new node; if you expected data, check that its disk is mounted'
 
 /** @param repeatedNames the warnings about the config file */
 export async function serve(

@@ -11,7 +11,7 @@ export const commandErrors = {
   NODE_FOREIGN: {
     status: 502,
     message: (url: string, why: string) =>
-      `the server at ${excerpt(url)} is no Skerry node: ${why}; name a node with --url`,
+      `the server at ${excerpt(url)} is not a Skerry node: ${why}; name a node with --url`,
   },
   NODE_LACKS: {
     status: 404,
@@ -75,11 +75,12 @@ export const commandErrors = {
   },
   BACKUP_FAILED: {
     status: 500,
-    message: (dir: string, why: string) => `no backup is in '${dir}': ${why}; take it anew`,
+    message: (dir: string, why: string) =>
+      `the backup to '${dir}' has failed: ${why}; fix that, and run it again`,
   },
   BACKUP_RUN_FAILED: {
     status: 500,
-    message: (why: string) => `the node's backup has failed: ${why}; fix that, and take it anew`,
+    message: (why: string) => `the node's backup has failed: ${why}; fix that, and run it again`,
   },
   BACKUP_UNSCHEDULED: {
     status: 409,
@@ -92,7 +93,7 @@ export const commandErrors = {
   },
   BACKUP_UNAVAILABLE: {
     status: 501,
-    message: () => 'the data of this node lies in another system; take the backup there',
+    message: () => 'this node stores its data in another system; take the backup there',
   },
   FILE_FAILED: {
     status: 500,
@@ -105,8 +106,7 @@ export const commandErrors = {
   },
   DIR_NOT_EMPTY: {
     status: 409,
-    message: (dir: string) =>
-      `'${dir}' holds something already; name a directory that is empty or not there`,
+    message: (dir: string) => `'${dir}' is not empty; use an empty or new directory`,
   },
   BENCH_FAILED: {
     status: 500,

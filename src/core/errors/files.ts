@@ -6,12 +6,12 @@ export const fileErrors = {
     message: (path: string, isLost = false) =>
       isLost
         ? `the file of '${excerpt(path)}' was lost on this node, and no linked node has sent it back; put it again`
-        : `the file of '${excerpt(path)}' is not here yet; try again later`,
+        : `the file of '${excerpt(path)}' has not reached this node yet; try again later`,
   },
   FILE_UNKNOWN: {
     status: 404,
     message: (path: string) =>
-      `'${excerpt(path)}' refers to no such file; name the entry that does`,
+      `'${excerpt(path)}' does not refer to this file; use the path of the entry that does`,
   },
   FILE_TOO_LARGE: {
     status: 413,
@@ -20,7 +20,7 @@ export const fileErrors = {
   },
   FILES_FULL: {
     status: 507,
-    message: () => 'the node has no room for this file; make room and send it again',
+    message: () => 'the node has no disk space for this file; free some space, and upload it again',
   },
   FILES_UNAVAILABLE: {
     status: 501,

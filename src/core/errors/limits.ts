@@ -9,7 +9,7 @@ export const limitErrors = {
   DELETE_TOO_LARGE: {
     status: 413,
     message: (glob: string, limit: number) =>
-      `'${excerpt(glob)}' names more than ${limit} entries; delete it in parts, or by a request of its own, without a commit level or 'where'`,
+      `'${excerpt(glob)}' matches more than ${limit} entries; delete it in parts, or by a request of its own, without a commit level or 'where'`,
   },
   WATCH_TOO_LARGE: {
     status: 413,
@@ -38,7 +38,7 @@ export const limitErrors = {
   WRITE_TOO_HEAVY: {
     status: 413,
     message: (limit: number) =>
-      `one atomic step would replace or delete more than ${limit} characters; split it, or give the node more memory`,
+      `one atomic write would replace or delete more than ${limit} characters; split it, or give the node more memory`,
   },
   LIST_TOO_HEAVY: {
     status: 413,
@@ -48,11 +48,12 @@ export const limitErrors = {
   BATCH_TOO_HEAVY: {
     status: 413,
     message: (limit: number, what: string) =>
-      `the patches of a batch would write more than ${limit} ${what} anew; put those of one path into one patch, or send several batches`,
+      `the patches of a batch would rewrite more than ${limit} ${what}; combine the patches of each path into one, or send several batches`,
   },
   BATCH_TOO_LARGE: {
     status: 413,
-    message: (limit: number) => `a batch takes at most ${limit} writes; send several`,
+    message: (limit: number) =>
+      `a batch takes at most ${limit} writes; split it into several batches`,
   },
   CLIENT_COMMITS_TOO_MANY: {
     status: 429,
@@ -62,7 +63,7 @@ export const limitErrors = {
   CLIENT_SOCKETS_FULL: {
     status: 429,
     message: (limit: number) =>
-      `you have ${limit} sockets open already; close some, or watch more on one by '_skerry/live'`,
+      `you have ${limit} sockets open already; close some, or share one socket among watches by '_skerry/live'`,
   },
   LINKS_BUSY: {
     status: 503,
@@ -75,12 +76,13 @@ export const limitErrors = {
   },
   UPLOADS_FORBIDDEN: {
     status: 403,
-    message: () => "this node takes no files from users, since its quota 'fileBytesPerDay' is 0",
+    message: () =>
+      "this node accepts no uploads from users, since its quota 'fileBytesPerDay' is 0",
   },
   RATE_LIMITED: {
     status: 429,
     message: (limit: number) =>
-      `more than ${limit} requests in a minute came from your address; wait as 'Retry-After' says`,
+      `more than ${limit} requests in a minute came from your address; try again after the time in 'Retry-After'`,
   },
   SOCKETS_FULL: {
     status: 503,

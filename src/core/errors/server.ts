@@ -4,11 +4,11 @@ export const serverErrors = {
   METHOD_NOT_ALLOWED: {
     status: 405,
     message: (method: string, allowed: string) =>
-      `${excerpt(method)} is not a method of this path; use one of ${allowed}`,
+      `${excerpt(method)} is not allowed on this path; use one of ${allowed}`,
   },
   REQUEST_INVALID: {
     status: 400,
-    message: (why: string) => `the request can't be understood: ${why}`,
+    message: (why: string) => `invalid request: ${why}`,
   },
   BODY_CONSUMED: {
     status: 500,
@@ -30,14 +30,14 @@ export const serverErrors = {
   },
   UPGRADE_INVALID: {
     status: 400,
-    message: (why: string) => `the connection can't become a WebSocket: ${why}`,
+    message: (why: string) => `the WebSocket upgrade failed: ${why}`,
   },
   UNAUTHENTICATED: {
     status: 401,
     message: (why: string, isSigned?: boolean) =>
       isSigned
         ? `the signed request is refused: ${excerpt(why)}`
-        : `the request needs a token that this node knows: ${excerpt(why)}; send 'Authorization: Bearer …'`,
+        : `authentication failed: ${excerpt(why)}; send a valid token as 'Authorization: Bearer …'`,
   },
   FORBIDDEN: {
     status: 403,
@@ -47,7 +47,7 @@ export const serverErrors = {
       pattern: string,
       conditional?: boolean | { field: string },
     ) =>
-      `'${excerpt(name)}' lacks the permission to '${verb}' on '${excerpt(pattern)}'; ` +
+      `'${excerpt(name)}' lacks the permission '${verb}' on '${excerpt(pattern)}'; ` +
       (typeof conditional === 'object' && conditional.field
         ? `the 'fields' of the permission don't include '${excerpt(conditional.field)}'; leave it out of the patch`
         : conditional
@@ -58,8 +58,8 @@ export const serverErrors = {
     status: 401,
     message: (lacksList: boolean) =>
       lacksList
-        ? "this node has yet to get its users from its leader; 'skerry status' says why"
-        : 'the name or the password is wrong, or that user does not sign in at this node',
+        ? "this node has not received its users from its leader yet; 'skerry status' says why"
+        : 'the name or the password is wrong, or that user may not sign in at this node',
   },
   SIGN_IN_DELAYED: {
     status: 429,
@@ -72,12 +72,12 @@ export const serverErrors = {
   },
   SIGN_IN_UNAVAILABLE: {
     status: 404,
-    message: () => "nobody signs in at this node; give it 'tokenFile' or 'peopleFromLeader'",
+    message: () => "sign-in is not enabled on this node; set 'tokenFile' or 'peopleFromLeader'",
   },
   PASSWORD_INVALID: {
     status: 400,
     message: (least: number, most: number) =>
-      `that is no password; use one line of ${least} to ${most} characters`,
+      `invalid password; use one line of ${least} to ${most} characters`,
   },
   TOKEN_FILE_UNCHANGED: {
     status: 400,
@@ -113,17 +113,17 @@ export const serverErrors = {
   KEYS_UNAVAILABLE: {
     status: 503,
     message: (why: string) =>
-      `the keys that tokens are signed with can't be fetched: ${excerpt(why)}; check 'jwks', try again later`,
+      `the signing keys for JWTs can't be fetched: ${excerpt(why)}; check 'jwks', or try again later`,
   },
   HOST_REFUSED: {
     status: 403,
     message: (host: string) =>
-      `this node is not called '${excerpt(host)}'; add the name to 'allowedHosts' if it is`,
+      `the host name '${excerpt(host)}' is not allowed; if it is this node's, add it to 'allowedHosts'`,
   },
   ORIGIN_REFUSED: {
     status: 403,
     message: (origin: string) =>
-      `pages of '${excerpt(origin)}' may not use this node; add it to 'allowedOrigins' if they should`,
+      `the origin '${excerpt(origin)}' is not allowed; if it is your app's, add it to 'allowedOrigins'`,
   },
   PEER_UNREACHABLE: {
     status: 502,
@@ -148,12 +148,11 @@ export const serverErrors = {
   },
   NOT_READY: {
     status: 503,
-    message: () =>
-      'the node is starting or stopping, or its store is out of reach; try again later',
+    message: () => "the node is starting or stopping, or can't reach its store; try again later",
   },
   INTERNAL: {
     status: 500,
-    message: () => 'an unexpected error; see the log of the node',
+    message: () => "an unexpected error occurred; see the node's log",
   },
   OPTION_UNKNOWN: {
     status: 400,

@@ -21,28 +21,28 @@ export const stateErrors = {
   PATCH_TEST_FAILED: {
     status: 400,
     message: (at: number, pointer: string) =>
-      `operation ${at} of the patch tests '${excerpt(pointer)}', and it holds another value; nothing was changed`,
+      `operation ${at} of the patch tests '${excerpt(pointer)}', which has a different value; nothing was changed`,
   },
   PRECONDITION_FAILED: {
     status: 412,
     message: (path: string, version: string | undefined) =>
-      `'${excerpt(path)}' ${version === undefined ? 'is not there' : `is there as "${version}"`}; ` +
-      'read it again and decide anew',
+      `precondition failed: '${excerpt(path)}' ${version === undefined ? 'does not exist' : `exists with version "${version}"`}; ` +
+      'read it again before you retry',
   },
   CONDITION_INVALID: {
     status: 400,
-    message: (why: string) => `the condition can't be used: ${excerpt(why)}`,
+    message: (why: string) => `invalid condition: ${excerpt(why)}`,
   },
   CONDITION_MISFIT: {
     status: 400,
     message: (field: string, path: string) =>
-      `'${excerpt(field)}' of '${excerpt(path)}' has another type than the condition, so the entry would be deleted whatever its value; ` +
+      `'${excerpt(field)}' of '${excerpt(path)}' has a different type than the condition, so the entry would be deleted whatever its value; ` +
       'nothing was deleted. Use has for an array, or compare with a value of its type',
   },
   CONDITION_FIELD_UNKNOWN: {
     status: 400,
     message: (field: string, glob: string) =>
-      `no entry of '${excerpt(glob)}' has '${excerpt(field)}', so the condition holds for all; ` +
+      `no entry of '${excerpt(glob)}' has '${excerpt(field)}', so the condition matches all entries; ` +
       'nothing was deleted. Check its spelling, or use exists to delete entries that lack it',
   },
   RANGE_INVALID: {
@@ -52,7 +52,7 @@ export const stateErrors = {
   },
   BATCH_INVALID: {
     status: 400,
-    message: (why: string) => `the batch can't be understood: ${excerpt(why)}`,
+    message: (why: string) => `invalid batch: ${excerpt(why)}`,
   },
   FILTER_REFUSED: {
     status: 400,
@@ -62,7 +62,7 @@ export const stateErrors = {
   SCHEMA_VIOLATED: {
     status: 400,
     message: (path: string, why: string) =>
-      `what is to be written to '${excerpt(path)}' does not fit its schema: ${excerpt(why)}`,
+      `the data for '${excerpt(path)}' does not fit its schema: ${excerpt(why)}`,
   },
   FIELD_RETIRED: {
     status: 400,
@@ -72,7 +72,7 @@ export const stateErrors = {
   ROUTE_CLOSED: {
     status: 403,
     message: (pattern: string, verb: string) =>
-      `this node serves what its filters open only, and none opens '${excerpt(pattern)}' to ${verb}`,
+      `no filter opens '${excerpt(pattern)}' to ${verb}, and this node is static; open the path by a filter or --open`,
   },
   READ_ONLY: {
     status: 403,
@@ -98,20 +98,18 @@ export const stateErrors = {
   VERSION_UNKNOWN: {
     status: 404,
     message: (path: string, version: string) =>
-      `no version '${excerpt(version)}' of '${excerpt(path)}' is kept here; its history lists those that are`,
+      `no version '${excerpt(version)}' of '${excerpt(path)}' is stored on this node; its history lists the available versions`,
   },
   VERSION_DELETED: {
     status: 409,
     message: (path: string, version: string) =>
-      `version '${excerpt(version)}' deleted '${excerpt(path)}', so it has nothing to write; delete the entry instead`,
+      `version '${excerpt(version)}' deleted '${excerpt(path)}', so it has no data to restore; delete the entry instead`,
   },
   UNDO_IMPOSSIBLE: {
     status: 409,
     message: (path: string, why: string, mayRevert: boolean) =>
-      `this change of '${excerpt(path)}' can't be taken back: ${why}; nothing was written` +
-      (mayRevert
-        ? '. An operator can take it back with skerry revert, which keeps later work'
-        : ''),
+      `this change of '${excerpt(path)}' can't be undone: ${why}; nothing was written` +
+      (mayRevert ? '. An operator can undo it with skerry revert, which keeps later work' : ''),
   },
   HISTORY_UNAVAILABLE: {
     status: 501,
@@ -121,26 +119,26 @@ export const stateErrors = {
   CURSOR_GONE: {
     status: 410,
     message: (why: string) =>
-      `the feed can't go on from this cursor: ${why}; empty your copy, and start over without a cursor`,
+      `the feed can't continue from this cursor: ${why}; empty your copy, and start over without a cursor`,
   },
   CURSOR_INVALID: {
     status: 400,
     message: (cursor: string, pattern: string) =>
-      `'${excerpt(cursor)}' is no cursor of '${excerpt(pattern)}'; pass one that its feed has given, or 'now', or none`,
+      `'${excerpt(cursor)}' is not a cursor of '${excerpt(pattern)}'; pass a cursor that its feed has returned, 'now', or no cursor`,
   },
   FEED_PARAMETER_INVALID: {
     status: 400,
-    message: (name: string, why: string) => `'${excerpt(name)}' can't be used like this: ${why}`,
+    message: (name: string, why: string) => `invalid feed parameter '${excerpt(name)}': ${why}`,
   },
   FEED_FILTERED: {
     status: 403,
     message: (pattern: string) =>
-      `'${excerpt(pattern)}' has a read filter, which can't judge a delete; follow other paths, or a linked node without the filter`,
+      `'${excerpt(pattern)}' has a read filter, which the feed can't apply to deletes; follow other paths, or a linked node without the filter`,
   },
   FEED_BUSY: {
     status: 429,
     message: (limit: number) =>
-      `${limit} requests of yours wait for the feed already; follow a wider glob with fewer`,
+      `you already have ${limit} requests waiting for the feed; use fewer requests with a wider glob`,
   },
   FEED_UNAVAILABLE: {
     status: 501,
@@ -150,7 +148,7 @@ export const stateErrors = {
   WEBHOOK_UNKNOWN: {
     status: 404,
     message: (name: string) =>
-      `this node has no webhook '${excerpt(name)}'; 'skerry webhook list' names them`,
+      `this node has no webhook '${excerpt(name)}'; see 'skerry webhook list'`,
   },
   WEBHOOK_NOT_STUCK: {
     status: 409,
@@ -160,7 +158,7 @@ export const stateErrors = {
   VALUE_TAKEN: {
     status: 409,
     message: (glob: string, field: string) =>
-      `another entry of '${glob}' has this '${field}'; use another value, or change that entry first`,
+      `another entry of '${glob}' has the same value in the unique field '${field}'; use another value, or change that entry first`,
   },
   ACTION_REFUSED: {
     status: 409,
@@ -179,7 +177,7 @@ export const stateErrors = {
   TRANSACTION_BUSY: {
     status: 503,
     message: (pattern: string, seconds: number) =>
-      `the transaction found no moment in ${seconds} s at which '${excerpt(pattern)}' stayed unchanged; nothing was written, so try again, or read less`,
+      `the transaction conflicted with other writes to '${excerpt(pattern)}' for ${seconds} s; nothing was written, so try again, or read less`,
   },
   TRANSACTIONS_UNAVAILABLE: {
     status: 501,
@@ -217,7 +215,7 @@ export const stateErrors = {
   },
   LIVE_MESSAGE_INVALID: {
     status: 400,
-    message: (why: string) => `a message on the live socket can't be understood: ${why}`,
+    message: (why: string) => `invalid message on the live socket: ${why}`,
   },
   SUBSCRIPTIONS_FULL: {
     status: 503,
@@ -227,6 +225,6 @@ export const stateErrors = {
   WATCH_FAILED: {
     status: 500,
     message: (pattern: string) =>
-      `what is watched at '${pattern}' can't be shown any more; see the log of the node, and watch it anew`,
+      `the watch of '${pattern}' has failed; see the node's log, and start the watch again`,
   },
 } as const

@@ -18,7 +18,7 @@ export const storeErrors = {
   DATA_DIR_UNWRITABLE: {
     status: 500,
     message: (dir: string, why: string) =>
-      `the disk of the data directory '${dir}' takes no writes: ${why}; make room or repair it, and start again`,
+      `the disk of the data directory '${dir}' is not writable: ${why}; free some space or repair the disk, and start again`,
   },
   DATA_DIR_DAMAGED: {
     status: 500,
@@ -29,8 +29,8 @@ export const storeErrors = {
   DATA_DIR_NEWER: {
     status: 500,
     message: (found: number, known: number) =>
-      `the data was written in format ${found} by a newer version, and this one knows ${known}; ` +
-      'upgrade Skerry, nothing was changed',
+      `the data was written in format ${found} by a newer version, and this version supports up to format ${known}; ` +
+      'nothing was changed, so upgrade Skerry and start again',
   },
   STORE_CLOSED: {
     status: 503,
@@ -38,22 +38,22 @@ export const storeErrors = {
   },
   STORE_BUSY: {
     status: 503,
-    message: () => 'too many writes wait for the disk; try again later',
+    message: () => 'too many writes are waiting for the disk; try again later',
   },
   ENTRY_DAMAGED: {
     status: 503,
     message: (path: string) =>
-      `what is stored at '${excerpt(path)}' is damaged on this disk; it comes back from a peer that has it: try again`,
+      `the entry '${excerpt(path)}' is damaged on this disk; try again if a peer has a copy, or else write it again or restore a backup`,
   },
   STORE_UNREADABLE: {
     status: 503,
     message: (why: string) =>
-      `the disk can't be read: ${why}; the node repairs what it can: try again, and look at its status`,
+      `the disk can't be read: ${why}; the node repairs what it can, so try again, and check 'skerry status'`,
   },
   STORE_FAILED: {
     status: 503,
     message: (why: string) =>
-      `the disk takes no writes: ${why}; reads go on, and so do writes once it works again`,
+      `the disk is not writable: ${why}; reads still work, and writes resume once it is repaired`,
   },
   STORE_LOCKED: {
     status: 503,
@@ -63,12 +63,12 @@ export const storeErrors = {
   STORE_FULL: {
     status: 503,
     message: (why: string) =>
-      `the disk is full: ${why}; free some space, and writes go on by themselves. Deleting entries erases them on linked nodes too; --evict removes pushed entries only here`,
+      `the disk is full: ${why}; free some space, and writes resume automatically. Deleting entries erases them on linked nodes too; --evict removes pushed entries only here`,
   },
   WRITE_UNSETTLED: {
     status: 503,
     message: (why: string) =>
-      `the disk failed during the write, which may be there or not: ${why}; read it before you repeat it`,
+      `the disk failed during the write, which may or may not have taken effect: ${why}; read the entry before you retry`,
   },
   WRITE_FAILED: {
     status: 500,

@@ -53,7 +53,7 @@ export const FINDINGS = {
   'unattached-files': row('has references that got no file'),
   damaged: row('has damaged records', 'SkerryDataDamaged'),
   withheld: row('knows of withheld versions'),
-  index: row('has an index with duplicates, or out of use'),
+  index: row('has an index that has duplicates or is unavailable'),
   migration: row('has a migration that is incomplete, or differs from a peer’s'),
   app: row('can’t update its app'),
   relocation: row('moves, and not all nodes will follow'),

@@ -31,14 +31,15 @@ export function deleteMistake(
   if (type !== '[object Object]') {
     const isIndex = Array.isArray(array) && array[options as number] === pattern
     return {
-      message: "a delete ignores options that are no object; put an id in the path, or use 'where'",
+      message:
+        "a delete ignores options that are not an object; put an id in the path, or use 'where'",
       isCertain: isBulk && !isIndex && / (Number|BigInt|Array|Set|Map|Promise)]/.test(type),
     }
   }
   return isBulk && isObject(options) && 'where' in options && options['where'] === undefined
     ? {
         message:
-          "a delete whose 'where' is undefined takes all entries; leave it out to delete all",
+          "a delete whose 'where' is undefined removes all entries; leave it out to delete all",
       }
     : undefined
 }
@@ -46,7 +47,7 @@ export function deleteMistake(
 export function listMistake(pattern: string): Mistake | undefined {
   return isGlob(pattern)
     ? undefined
-    : { message: "a list without a * has no entries below its path; add '/*', or use get" }
+    : { message: "a list without a * omits the entries below its path; add '/*', or use get" }
 }
 
 /** @param listeners the arguments of a watch from its listener on */
@@ -70,7 +71,7 @@ export function tokenMistake(token: unknown): Mistake | undefined {
   return typeof (token ??= '') !== 'string' || /\s/.test(token)
     ? {
         message:
-          "the token can't be sent; pass just its text, awaited, without 'Bearer' or a line end",
+          "the token can't be sent; pass just its text, awaited, without 'Bearer' or a newline",
       }
     : undefined
 }

@@ -9,7 +9,7 @@ const MAX_COMPARED = 4096
 /** Finds a result that is meant to refuse a request. */
 export function refusalMistake(result: unknown): string | undefined {
   return result === false || result instanceof Error
-    ? 'returned false or an Error, which refuses nothing; throw to refuse, and otherwise return nothing'
+    ? 'returned false or an Error, which does not refuse the request; throw to refuse, and otherwise return nothing'
     : undefined
 }
 
@@ -22,7 +22,7 @@ export function writeFilterMistake(
   if (result instanceof Error) return refusalMistake(result)
   if (!isRecord(value) || isObject(result)) return undefined
   if (result !== undefined)
-    return 'returned no object, which replaces the whole entry; it takes (path, data), returns the data or nothing, and throws to refuse'
+    return 'returned a value that is not an object, which replaces the whole entry; a write filter takes (path, data), returns the data or nothing, and throws to refuse'
   return text.length <= MAX_COMPARED && !isEqual(JSON.parse(text), value)
     ? 'changed the data but returned nothing, so the change is not stored; return the data'
     : undefined

@@ -60,6 +60,6 @@ export function assertAllKnown(
 
 export function unhonoured(name: string, honoured: readonly string[]): Error {
   const taken = honoured.filter((each) => CONDITIONS.includes(each))
-  const instead = taken.length > 0 ? `; it takes ${taken.join(', ')}` : ''
-  return skerryError('CONDITION_INVALID', `this write takes no '${name}' here${instead}`)
+  const instead = taken.length > 0 ? `; it supports ${taken.join(', ')}` : ''
+  return skerryError('CONDITION_INVALID', `this write does not support '${name}'${instead}`)
 }

@@ -58,7 +58,7 @@ function replacement(patch: unknown, stored: unknown, mayHaveMore: boolean): Mis
     ? "pass the changed fields as an object; a JSON Patch needs REST, the command, or form: 'json-patch' in server.state"
     : 'pass the changed fields as an object, without JSON.stringify, or use set'
   return {
-    message: `a patch that is no object replaces the whole entry; ${remedy}`,
+    message: `a patch that is not an object replaces the whole entry; ${remedy}`,
     isCertain: isNeverMeant && isRecord(stored) && !(hasNoChanges && isEmpty),
   }
 }
@@ -83,7 +83,7 @@ function indexMistake(changes: object, array: readonly unknown[]): Mistake | und
 function keyMistake(name: string, stored: unknown): Mistake | undefined {
   if (OPERATOR.test(name)) {
     return {
-      message: `a patch stores '${name}' as a field; name the fields directly, remove one by null, and count by add`,
+      message: `a patch stores '${name}' as a field; pass the fields directly, remove one with null, and increment with add`,
     }
   }
   if (!name.includes('.') || name.split('.').reduce(fieldAt, stored) === undefined) return undefined

@@ -59,7 +59,7 @@ export function unknownFieldMistake(field: string, meant: string | undefined): M
       ? 'check its spelling, or use exists: false for entries that lack it'
       : `did you mean '${excerpt(meant)}'?`
   return {
-    message: `no entry has '${excerpt(field)}', so this condition of a delete holds for all; ${remedy}`,
+    message: `no entry has '${excerpt(field)}', so this condition of a delete matches all entries; ${remedy}`,
     isCertain: meant !== undefined,
   }
 }

@@ -119,10 +119,10 @@ export class Hints {
     }
     const isSearched = this.#query.search?.fields.includes(field)
     if (isSearched && !mayHaveText(seen.ranks) && seen.ranks.has(rankOf(0)))
-      return 'holds numbers, which a search leaves out; store texts, or use where'
+      return 'holds numbers, which a search skips; store strings, or use where'
     const skipped =
       field === this.#sum && typesOf([...seen.ranks].filter((rank) => rank !== rankOf(0)))
-    if (skipped) return `holds ${skipped}, which a sum leaves out; store numbers`
+    if (skipped) return `holds ${skipped}, which a sum skips; store numbers`
     const isPlainOrder = terms.some((term) => term.field === field) && options.collate === undefined
     return isPlainOrder && field !== PATH ? orderHint(seen) : undefined
   }
@@ -133,7 +133,7 @@ function mayHaveText(ranks: ReadonlySet<number> | undefined): boolean {
 }
 
 function spellingOf(field: string): string {
-  if (/^(created|updated|path)$/.test(field)) return `for the entry's own, write $${field}`
+  if (/^(created|updated|path)$/.test(field)) return `for the entry's own metadata, write $${field}`
   if (field === 'index' || field === 'id') return `for the entry's path, write ${PATH}`
   if (field.startsWith('data.')) return "leave out 'data.'"
   return isNested(field)
@@ -147,18 +147,18 @@ function formHint(clause: Clause, { texts, hasNumerals }: Seen): string | undefi
   const text = operands.find((operand) => typeof operand === 'string')
   if (text === undefined) {
     const isMissed = hasNumerals && operands.some((operand) => rankOf(operand) === rankOf(0))
-    const advice = isEquality(clause) ? 'ask for a text' : 'store numbers'
+    const advice = isEquality(clause) ? 'compare with a string' : 'store numbers'
     return isMissed ? `holds numbers as text, which match no number; ${advice}` : undefined
   }
   if (isEquality(clause)) {
     const [stray] = STRAY_OPERATOR.exec(text) ?? []
     if (!stray || texts.some((each) => STRAY_OPERATOR.test(each))) return undefined
-    return `was compared with the text '${excerpt(text)}', since '${excerpt(stray)}' is no operator; use one such as lt, ne or contains`
+    return `was compared with the text '${excerpt(text)}', since '${excerpt(stray)}' is not an operator; use one such as lt, ne or contains`
   }
   if (OPERATORS[operator].takes.includes(MOMENT)) {
     const isMissed = texts.some((each) => each !== '' && momentOf(each) === undefined)
     return isMissed
-      ? `holds texts that '${operator}' skips, since they are no ${MOMENT}`
+      ? `holds texts that '${operator}' skips, since they are not a ${MOMENT}`
       : undefined
   }
   if (!/^[lg]te?$/.test(operator) || momentOf(text) === undefined) return undefined

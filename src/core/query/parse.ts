@@ -64,7 +64,7 @@ export function parseExact(name: string, json: string, refuse: Refuse): unknown 
   try {
     JSON.parse(json)
   } catch {
-    refuse(name, json, 'it is no JSON')
+    refuse(name, json, 'it is not valid JSON')
   }
   const parse = (text: string, depth: number): unknown => {
     if (depth > MAX_DEPTH) refuse(name, json, 'name a nested field with dots, as address.city')

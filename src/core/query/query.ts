@@ -15,7 +15,7 @@ const MAX_BRANCHES = 16
 const MAX_VALUES = 1000
 const MAX_TERMS = 4
 
-const ONLY_ELEMENTS = "':keys' goes with has, hasAny and groupBy; name one key as tags.urgent"
+const ONLY_ELEMENTS = "':keys' works only with has, hasAny and groupBy; name one key as tags.urgent"
 
 /** The sort position of an entry in a list. It also serves as a paging cursor. */
 export interface Position {
@@ -238,7 +238,7 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   const { limit, order, orderBy, after, readable = false } = options
   if (typeof readable !== 'boolean') refuse('readable', readable, 'use true or false')
   if (limit !== undefined && !(Number.isSafeInteger(limit) && limit >= 1)) {
-    refuse('limit', limit, 'use a whole number from 1 on')
+    refuse('limit', limit, 'use a whole number of at least 1')
   }
   if (order !== undefined && order !== 'asc' && order !== 'desc') {
     refuse('order', order, 'use asc or desc')
@@ -248,7 +248,7 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
     refuse(name, options[name], 'use whole nanoseconds since the epoch')
   }
   if (options.search !== undefined && orderBy === undefined) {
-    if (order !== undefined) refuse('order', order, 'in a search, it goes with orderBy')
+    if (order !== undefined) refuse('order', order, 'in a search, it needs orderBy')
     if (after !== undefined) refuse('after', after, 'in a search, set orderBy or raise the limit')
   }
   if (after === undefined) return
@@ -266,7 +266,7 @@ function termsOf({ orderBy, order, after }: QueryOptions, refuse: Refuse): SortT
       refuse(
         'orderBy',
         orderBy,
-        "name a field of the data, or several in one text, as 'priority:desc,due:asc'",
+        "name a field of the data, or several in one string, as 'priority:desc,due:asc'",
       )
     if (orderBy.startsWith('-'))
       refuse('orderBy', orderBy, "leave out the '-' and set order to desc")
@@ -279,7 +279,8 @@ function termsOf({ orderBy, order, after }: QueryOptions, refuse: Refuse): SortT
   }
   if (new Set(terms.map(({ field }) => canonical(field))).size < terms.length)
     refuse('orderBy', orderBy, 'name each field once')
-  if (order !== undefined) refuse('order', order, 'orderBy has the directions already')
+  if (order !== undefined)
+    refuse('order', order, 'orderBy already has the directions; leave it out')
   if (after !== undefined && after.sortKeys?.length !== terms.length)
     refuse('after', after, 'use an entry of a list in this order, and a client newer than 0.5.0')
   return terms
@@ -299,7 +300,7 @@ function sharingTerms(makeTest: typeof testOf): MakeTest {
 
 function collationIn({ collate, orderBy }: QueryOptions, refuse: Refuse): TextOrder | undefined {
   if (collate === undefined) return undefined
-  if (orderBy === undefined) refuse('collate', collate, 'it goes with orderBy')
+  if (orderBy === undefined) refuse('collate', collate, 'it needs orderBy')
   return collation(collate) ?? refuse('collate', collate, 'use a language such as de, or time')
 }
 
@@ -315,7 +316,7 @@ function conditionsOf(where: unknown, refuse: Refuse, makeTest: MakeTest) {
     if (!isRecord(branch) || Object.keys(branch).length === 0)
       refuse('where.$or', branch, 'give each branch as an object with at least one condition')
     if (Array.isArray(branch['$or']))
-      refuse('where.$or', branch, 'a branch takes no $or; list its branches beside the others')
+      refuse('where.$or', branch, "$or can't be nested; list all branches in one $or")
     return clausesOf(branch, refuse, makeTest)
   })
   return { clauses: clausesOf(others, refuse, makeTest), branches }

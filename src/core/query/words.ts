@@ -50,7 +50,8 @@ export function whereOf(conditions: readonly string[]): Where {
   const where = new Map<string, object>()
   for (const text of conditions) {
     const [, name, word, sign, rest] = CONDITION.exec(text.trimStart()) ?? []
-    if (name === undefined) invalidRange('where', text, 'write it as group:tea or stock:lt:5')
+    if (name === undefined)
+      invalidRange('where', text, 'use field:value or field:operator:value, such as stock:lt:5')
     const [operator, operand] =
       sign === ':' && rest === 'exists'
         ? [rest, true]

@@ -37,7 +37,7 @@ export class Uploads {
   async take(bearer: Bearer, paths: readonly string[], piece: Piece): Promise<UploadProgress> {
     const { file, size, at, bytes } = piece
     if (at + bytes.length > size)
-      throw skerryError('REQUEST_INVALID', 'the piece ends behind the file')
+      throw skerryError('REQUEST_INVALID', 'the chunk extends beyond the end of the file')
     // Keep senders apart, or one could gain another's file by adding its last byte.
     const partial: Fact = {
       kind: 'partial',

@@ -24,7 +24,7 @@ function findingOf(index: IndexStatus): Finding | undefined {
   const effect = stopsWrites ? ` Writes of new values in ${listed(unique)} are refused.` : ''
   return {
     ...{ kind: 'index', urgency: stopsWrites ? 'now' : 'later', action: 'See why' },
-    says: `The ${index.text ? 'text index' : 'index'} of ${pattern} is out of use${part}: ${error ?? 'it does not fit into memory'}.${effect}`,
+    says: `The ${index.text ? 'text index' : 'index'} of ${pattern} is unavailable${part}: ${error ?? 'it does not fit into memory'}.${effect}`,
     advice:
       state === 'failed'
         ? 'The next query builds it again.'

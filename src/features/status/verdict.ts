@@ -153,21 +153,21 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
       ...{ kind: 'disk-locked', urgency: 'now', node: id, action: 'What to do' },
       says: `has a database that another program has locked: ${refuses}`,
       advice:
-        'Close the program that has data.sqlite open there, or roll back its transaction; `fuser -v data.sqlite` lists them. It takes writes again by itself.',
+        'Close the program that has data.sqlite open there, or roll back its transaction; `fuser -v data.sqlite` lists them. Writes then resume automatically.',
     }
   }
   if (disk.state === 'full') {
     return {
       ...{ kind: 'disk-full', urgency: 'now', node: id, action: 'See what fills it' },
       says: `has no space left on its disk: ${refuses}`,
-      advice: `${fillingWords(disk.filledBy)}Free some space there. It takes writes again by itself.`,
+      advice: `${fillingWords(disk.filledBy)}Free some space there. Writes then resume automatically.`,
     }
   }
   return {
     ...{ kind: 'disk-failed', urgency: 'now', node: id, action: 'What to check' },
     says: `has a disk that fails: ${refuses}`,
     advice:
-      'Look at the free space, the log of the system and the limits of the process there. It tries again by itself.',
+      'Check the free space, the system log and the limits of the process there. The node keeps trying.',
   }
 }
 

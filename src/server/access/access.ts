@@ -128,7 +128,7 @@ export const staticAccess: Authenticator = { principalOf: () => VISITOR }
  */
 export function assertMay(principal: Principal, verb: Verb, pattern: string): void {
   if (principal.may(verb, pattern)) return
-  if (principal.anonymous) throw skerryError('UNAUTHENTICATED', 'it brings none')
+  if (principal.anonymous) throw skerryError('UNAUTHENTICATED', 'no token was sent')
   throw skerryError('FORBIDDEN', principal.name, verb, pattern)
 }
 

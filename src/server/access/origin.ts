@@ -82,7 +82,7 @@ export class OriginPolicy {
     this.#logged.add(origin)
     this.#logger.warn(
       { origin },
-      `refused a page of ${origin}; if it is yours, allow it with --allowed-origin, or the option allowedOrigins`,
+      `refused a request from the origin ${origin}; if it is yours, allow it with --allowed-origin, or the option allowedOrigins`,
     )
   }
 

@@ -57,7 +57,7 @@ export function redactedError(
     return skerryError('PRECONDITION_FAILED', path, '…')
   }
   if (op !== 'patch' || !REVEALING.has(thrown.code)) return thrown
-  return skerryError('PATCH_INVALID', 'it does not fit what is there, which you may not read')
+  return skerryError('PATCH_INVALID', 'it does not fit the stored data, which you may not read')
 }
 
 /** Redacts a batch's error if the principal may not read the path of the write that caused the error. */

@@ -16,7 +16,7 @@ export function readSecretFile(file: string, logger: Logger = silent): string {
   const bytes = bytesOf(file)
   const text = decodedText(bytes)
   if (encodingOf(bytes) === 'utf-8' && !isUtf8(bytes)) {
-    logger.warn({ file, encoding: WINDOWS_1252 }, 'this file is no UTF-8: save it as UTF-8')
+    logger.warn({ file, encoding: WINDOWS_1252 }, 'this file is not UTF-8: save it as UTF-8')
   }
   return text
 }
@@ -43,7 +43,8 @@ const WRITABLE_BY_OTHERS = 0o022
 /** Warns if other users can write the file, and so grant themselves every permission. */
 export function warnIfWritable(file: string, logger: Logger): void {
   const mode = modeWith(WRITABLE_BY_OTHERS, file)
-  if (mode) logger.warn({ file, mode }, 'others than its owner can write this file: chmod go-w')
+  if (mode)
+    logger.warn({ file, mode }, 'users other than its owner can write this file: chmod go-w')
 }
 
 /** The read and execute permission bits for group and others. */
@@ -69,6 +70,8 @@ export function shownName(file: string, error: unknown): string {
 
 class NoSecretFile extends Error {
   constructor() {
-    super('there is no file of that name, which is not repeated here: it may be the secret itself')
+    super(
+      'there is no such file; check the path, which is hidden here in case it is the secret itself',
+    )
   }
 }

@@ -76,7 +76,10 @@ export abstract class WatchedFiles {
       this.logger.info({}, read)
     } catch (error) {
       this.#fault = label + messageOf(error)
-      this.logger.error({ err: error }, `${unread} changed and can not be read: kept as before`)
+      this.logger.error(
+        { err: error },
+        `${unread} changed and can't be read; the previous version stays in use`,
+      )
     }
   }
 

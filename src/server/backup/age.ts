@@ -62,7 +62,7 @@ export async function decryptionBy(
     try {
       if (!/^\s*(#|$|AGE-PLUGIN-)/.test(line)) decrypter.addIdentity(line.trim())
     } catch {
-      throw locked(`line ${at + 1} of '${identityFile}' is no secret key of age-keygen`)
+      throw locked(`line ${at + 1} of '${identityFile}' is not a secret key from age-keygen`)
     }
   }
   // Identities are tried in order, so this one tells a wrong key from a damaged header.

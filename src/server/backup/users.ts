@@ -70,7 +70,8 @@ export async function readFromBackup(
     try {
       if (decrypt === 'by hand') return await readFile(join(folder, name))
       const bytes = await readFile(join(folder, decrypt ? `${name}.age` : name))
-      if (hash('sha256', bytes) !== sha256) throw new Error('it is not the file that it was')
+      if (hash('sha256', bytes) !== sha256)
+        throw new Error('it has changed since the backup was taken')
       return decrypt ? await buffer(decrypt(Readable.from(bytes))) : bytes
     } catch (error) {
       const remedy =

@@ -35,8 +35,8 @@ export function diagnoseAll(node: string, parts: readonly DiagnosedPart[]): Diag
     try {
       return part.diagnose?.() ?? {}
     } catch (error) {
-      const says = `can’t tell how its part '${part.name}' is.`
-      const advice = `Asking it failed: ${messageOf(error)}`
+      const says = `can’t check its part '${part.name}'.`
+      const advice = `The check failed: ${messageOf(error)}`
       return {
         findings: [{ kind: 'not-known', urgency: 'later', node, says, advice }],
         onlyHere: [{ what: `whatever its part '${part.name}' holds` }],
@@ -88,9 +88,9 @@ export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagno
   if (waitedMs < HANGING_MS || trouble !== undefined) return {}
   const finding: Finding = {
     ...{ kind: 'disk-failed', urgency: 'now', node, action: 'What to check' },
-    says: `has waited for its ${medium ? 'database' : 'disk'} for over ${HANGING_MS / 1000} s, and answers no write meanwhile.`,
+    says: `has waited for its ${medium ? 'database' : 'disk'} for over ${HANGING_MS / 1000} s, and no write completes meanwhile.`,
     advice:
-      'Look at the log of the system there, and at what else uses the disk. The writes go on once it answers.',
+      'Check the system log of that machine, and what else uses the disk. Writes resume once it responds.',
   }
   return { findings: [finding] }
 }
@@ -162,9 +162,9 @@ export function diagnoseWatches(node: string, { usedShare, hasRefused }: WatchMe
 export function diagnoseActions(node: string, failing: readonly FailingAction[]): Diagnosis {
   if (failing.length === 0) return { findings: [] }
   const names = failing.map(
-    ({ pattern, count }) => `${pattern ? `'${pattern}'` : 'those that it lacks'} (${count})`,
+    ({ pattern, count }) => `${pattern ? `'${pattern}'` : 'unknown actions'} (${count})`,
   )
-  const says = `has had failed calls of actions in the last two hours: ${listed(names)}.`
+  const says = `has had failed action calls in the last two hours: ${listed(names)}.`
   const advice =
     "Find 'an action failed' in its log, and correct the cause. Offline clients keep those calls, and try them again."
   return { findings: [{ kind: 'actions', urgency: 'now', node, says, advice }] }
@@ -185,7 +185,7 @@ function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {
   return {
     ...{ kind: 'not-ready', urgency: 'now', node, action: 'What to check' },
     says: 'runs, but is not ready for requests.',
-    advice: 'It is about to stop, or its Redis is out of reach or takes no writes.',
+    advice: 'It is about to stop, or its Redis is unreachable or not writable.',
   }
 }
 
@@ -212,7 +212,7 @@ function damagedParts(facts: ServerFacts, report?: DiskReport): Finding | undefi
     ...{ kind: 'damaged', urgency: 'later', node: facts.id, command: 'skerry status --json' },
     says: `has ${counted(facts.damagedCount, 'damaged record')} on its disk.`,
     advice:
-      'The status lists them. Only if no other node brings them back, restore a backup: that loses what no peer has since.',
+      'The status lists them. Restore a backup only if no other node sends them back, since a restore loses the newer writes that no peer has.',
   }
 }
 
@@ -223,7 +223,7 @@ function lowSpace({ id, space, disk }: ServerFacts, report?: DiskReport): Findin
   return {
     ...{ kind: 'space-low', urgency: 'later', node: id },
     says: `has only ${countOf(Math.floor(freeBytes / 1e6))} MB left for its data.`,
-    advice: `${fillingWords(report?.filledBy)}Make room before it has to refuse writes.`,
+    advice: `${fillingWords(report?.filledBy)}Free some space before it has to refuse writes.`,
   }
 }
 
@@ -232,7 +232,7 @@ function unreadFiles({ id: node, accessErrors }: ServerFacts): Finding | undefin
   return {
     ...{ kind: 'access-files', urgency: 'later', node, action: 'What to check' },
     says: `can’t read ${counted(accessErrors.length, 'file')} of tokens, keys or certificates.`,
-    advice: `It goes on with what it read before. ${accessErrors[0]}`,
+    advice: `It keeps using the last version that it could read. ${accessErrors[0]}`,
   }
 }
 
@@ -257,7 +257,7 @@ function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Findin
       ? 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
       : first.code === 'SKERRY_FIELD_RETIRED'
         ? 'Have the user update the app, repeat the edit, and discard the write.'
-        : 'If a permission, filter or schema refuses them, fix it, and they arrive by themselves; others need the user.'
+        : 'If a permission, filter or schema refuses them, fix it, and they are sent again automatically. Otherwise the user must retry or discard them.'
   return {
     ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
     says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${refusalWords(first)} at ${first.path}.`,

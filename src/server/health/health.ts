@@ -111,8 +111,8 @@ export function healthRoutes(
     const { ready, disk, diskLocked, leads } = status()
     if (diskLocked) throw skerryError('STORE_LOCKED')
     // The disk's error names files, so this unauthenticated route must not show it.
-    if (disk === 'full') throw skerryError('STORE_FULL', 'the status of the node says more')
-    if (disk === 'failed') throw skerryError('STORE_FAILED', 'the status of the node says why')
+    if (disk === 'full') throw skerryError('STORE_FULL', "see the node's status for details")
+    if (disk === 'failed') throw skerryError('STORE_FAILED', "see the node's status for the cause")
     if (!ready) throw skerryError('NOT_READY')
     if ('leads' in (query as object) && !leads) throw skerryError('LEASE_LOST')
     if (!(await isFilled())) throw skerryError('NOT_SYNCED')

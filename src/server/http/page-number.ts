@@ -8,5 +8,5 @@ export function numberIn(query: URLSearchParams, name: string, fallback: number)
   const text = query.get(name)
   if (text === null || text === '') return fallback
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
-  throw skerryError('RANGE_INVALID', name, text, 'use a whole number from 1 on')
+  throw skerryError('RANGE_INVALID', name, text, 'use a whole number of at least 1')
 }

@@ -63,7 +63,7 @@ export function whole(
 /** Defines an option type for non-empty strings that satisfy `rule`. A RegExp also goes into the JSON Schema. */
 export function text(
   placeholder: string,
-  expected = 'a text that is not empty',
+  expected = 'a non-empty string',
   rule: RegExp | ((text: string) => boolean) = () => true,
 ): Kind<string, string> {
   const isPattern = rule instanceof RegExp

@@ -152,7 +152,7 @@ function readWrite(fields: ReadonlyMap<string, string>): WriteRequest {
   const known = Object.hasOwn(FIELDS, op) ? FIELDS[op]! : undefined
   if (known === undefined) throw invalid("'op' must be set, push, patch, add or delete")
   for (const name of fields.keys()) {
-    if (!known.includes(name)) throw invalid(`'${name}' does not go with ${op}`)
+    if (!known.includes(name)) throw invalid(`'${name}' can't be used with ${op}`)
   }
   const data = fields.get('data')
   if (known.includes('data') && data === undefined) throw invalid("'data' is missing")

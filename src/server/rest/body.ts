@@ -36,7 +36,7 @@ function bodyReader(limitBytes: number, isConfigurable: boolean) {
 
 function brokenOff(error: Error): Error {
   if (error instanceof SkerryError) return error
-  return skerryErrorFrom(error, 'REQUEST_INVALID', `its body broke off: ${messageOf(error)}`)
+  return skerryErrorFrom(error, 'REQUEST_INVALID', `its body is incomplete: ${messageOf(error)}`)
 }
 
 /**

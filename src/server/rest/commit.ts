@@ -38,7 +38,7 @@ export function commitOf(query: URLSearchParams): CommitOptions {
     if (meant !== undefined) {
       throw skerryError(
         'COMMIT_INVALID',
-        `'${name}' is no parameter of a write; is '${meant}' meant?`,
+        `'${name}' is not a parameter of a write; did you mean '${meant}'?`,
       )
     }
   }

@@ -170,7 +170,7 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
   const condition = conditionOf(request.headers)
   const glob = isGlob(path)
   if (glob && condition?.ifMatch !== undefined) {
-    throw skerryError('CONDITION_INVALID', 'a push makes a new entry; leave If-Match out')
+    throw skerryError('CONDITION_INVALID', 'a push creates a new entry; leave out If-Match')
   }
   checkParameters(state, request)
   const op = glob ? 'push' : 'set'

@@ -167,7 +167,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     if (next.authenticated && isSame && hasAll) return next
     throw skerryError(
       'UNAUTHENTICATED',
-      'the new one must have the same holder and at least the same permissions',
+      'the new token must have the same holder and at least the same permissions',
     )
   }
 
@@ -176,7 +176,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     if (token === undefined) {
       const anonymous = this.#tokens?.anonymous
       if (anonymous !== undefined) return anonymous
-      throw skerryError('UNAUTHENTICATED', 'it brings none')
+      throw skerryError('UNAUTHENTICATED', 'no token was sent')
     }
     const own = this.#tokens?.principalOf(token)
     const principal = own ?? this.#more?.listed(token)
@@ -195,8 +195,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
           )
         : this.#admit(found)
     }
-    const why = principal === undefined ? 'is not known' : TOKEN_EXPIRED
-    const refusal = skerryError('UNAUTHENTICATED', `the one it brings ${why}`)
+    const why = principal === undefined ? 'unknown token' : `the token ${TOKEN_EXPIRED}`
+    const refusal = skerryError('UNAUTHENTICATED', why)
     return this.#asAnonymous(withReason(principal && 'token-expired', refusal))
   }
 
@@ -314,7 +314,7 @@ function tokenOf(headers: IncomingHttpHeaders): string | undefined {
         'this node has no cluster secret; give it the same one',
         true,
       )
-    throw skerryError('UNAUTHENTICATED', "'Authorization' must be 'Bearer' and a token")
+    throw skerryError('UNAUTHENTICATED', "the header 'Authorization' is malformed")
   }
   const offered = headers['sec-websocket-protocol']
   if (offered === undefined) return undefined

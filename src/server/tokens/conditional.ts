@@ -84,7 +84,7 @@ class Filler {
     if (typeof value === 'string') return this.#text(value)
     if (Array.isArray(value)) return value.map((each) => this.#value(each))
     if (Number.isInteger(value) && !Number.isSafeInteger(value))
-      refuse('where', value, 'a number beyond 2^53 is rounded here; store such ids as texts')
+      refuse('where', value, 'a number beyond 2^53 is rounded here; store such ids as strings')
     if (!isObject(value)) return value
     const entries = Object.entries(value).map(([name, each]) => [
       this.field(name),

@@ -117,14 +117,18 @@ export class RemoteKeys {
       await this.#provider.reload()
     } catch (error) {
       if (this.fault === undefined && !this.#closed) {
-        this.#logger.warn({ err: error }, 'the keys of tokens can not be fetched: kept as before')
+        this.#logger.warn(
+          { err: error },
+          "the signing keys for JWTs can't be fetched; the previous keys stay in use",
+        )
       }
       const toCheck = certificateCheck(error as Error, 'NODE_EXTRA_CA_CERTS')
       const why = reasonOf(error) + proxyRemark(new URL(this.#url))
       this.fault = `jwt.jwks: ${why}${toCheck ? `; check ${toCheck}` : ''}`
       return
     }
-    if (this.fault !== undefined) this.#logger.info({}, 'the keys of tokens can be fetched again')
+    if (this.fault !== undefined)
+      this.#logger.info({}, 'the signing keys for JWTs can be fetched again')
     this.fault = undefined
     const jwks = this.#provider.jwks()!
     const text = JSON.stringify({ url: this.#url, jwks })
@@ -145,7 +149,10 @@ export class RemoteKeys {
       await this.#store.saveNotes([{ name: RECORD.jwks, value: Buffer.from(text) }], 'any server')
       this.#savedText = text
     } catch (error) {
-      this.#logger.warn({ err: error }, 'the keys of tokens were not saved for the next start')
+      this.#logger.warn(
+        { err: error },
+        'the signing keys for JWTs were not saved for the next start',
+      )
     }
   }
 }

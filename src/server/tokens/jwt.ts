@@ -132,11 +132,17 @@ const validNodes = ajv.compile<readonly string[]>(nodesSchema)
 function holderOf(payload: JWTPayload, claim: string, mapping: CurrentMapping): Principal {
   const permissions = payload[claim] ?? []
   if (!validPermissions(permissions)) {
-    throw skerryError('UNAUTHENTICATED', `its claim '${claim}' is not a list of permissions`)
+    throw skerryError(
+      'UNAUTHENTICATED',
+      `the token's claim '${claim}' is not a list of permissions`,
+    )
   }
   const nodes = payload[claim + NODES]
   if (nodes !== undefined && !validNodes(nodes)) {
-    throw skerryError('UNAUTHENTICATED', `its claim '${claim}${NODES}' is not a list of node ids`)
+    throw skerryError(
+      'UNAUTHENTICATED',
+      `the token's claim '${claim}${NODES}' is not a list of node ids`,
+    )
   }
   try {
     const [subject, place] = [payload.sub!, payload[claim + PLACE]]

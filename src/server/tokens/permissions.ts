@@ -54,7 +54,7 @@ export const nodesSchema = { type: 'array', maxItems: MAX_NODES, items: { type: 
 
 /** @throws Error if the text can't be the place of a node */
 export function assertPlace(place: unknown): asserts place is string {
-  const fault = typeof place === 'string' ? pathFault(place) : 'it is no text'
+  const fault = typeof place === 'string' ? pathFault(place) : 'it must be a string'
   if (fault !== undefined) throw new Error(`'place' must be like north/depot: ${fault}`)
 }
 

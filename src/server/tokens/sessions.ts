@@ -8,7 +8,7 @@ import type { Open, Principal } from '../access/access.ts'
 const LOOK_MS = 5_000
 
 const EXPIRED = `the token ${TOKEN_EXPIRED}; connect again with a new one`
-const WITHDRAWN = `the token was withdrawn, or ${PERMISSIONS_CHANGED}`
+const WITHDRAWN = `the token was revoked, or ${PERMISSIONS_CHANGED}`
 
 /** A client or peer connection that was authenticated by a token. */
 export interface Tracked {

@@ -62,7 +62,7 @@ export function parseSecretJson(text: string): unknown {
     const before = text.slice(0, at).trimEnd()
     const isStrayComma = before.endsWith(',') && /[\]}]/.test(text.charAt(at))
     const where = isStrayComma
-      ? `${before.split('\n').length}, which has a comma too many`
+      ? `${before.split('\n').length}, which has an extra comma`
       : `${line}: ${says}`
     throw new Error(`it is not JSON: see line ${where}`)
   }
@@ -89,14 +89,14 @@ export function checkTokenFile(file: unknown, options: CheckOptions = {}): Token
   for (const [index, token] of tokens.entries()) {
     about(`the token '${token.name}' (/tokens/${index})`, () => {
       assertToken(token, file)
-      assertNew(digests, digestOf(token), 'its token is there already')
+      assertNew(digests, digestOf(token), 'the same token is listed twice')
     })
   }
   const isUnchanged = unchangedSince(checked, file)
   for (const [index, user] of people.entries()) {
     about(`the user '${user.name}' (/people/${index})`, () => {
       if (!isUnchanged(user, index)) assertUser(user, file)
-      assertNew(names, foldedName(user.name), 'a user of that name is there already')
+      assertNew(names, foldedName(user.name), 'a user with that name already exists')
       assertNew(ids, idOf(user), `another user has the id '${idOf(user)}'`)
     })
   }
@@ -204,7 +204,7 @@ export function assertUser(user: UserRecord, file: TokenFile): void {
   const { name, id = '', password } = user
   for (const [what, text] of Object.entries({ 'a name': name, 'an id': id }))
     if (/[/*{}\p{Cc}]|^\s|\s$/u.test(text))
-      throw new Error(`${what} has none of / * { }, and no space at its ends`)
+      throw new Error(`${what} must not contain / * { }, or begin or end with a space`)
   assertRolesAndPlaces(user, file)
   const why = isPinHash(password) && whyNoPin(user, file)
   if (why) throw new Error(`${why}; use a password of eight characters or more, not only digits`)
@@ -236,9 +236,9 @@ const TYPES: Readonly<Record<string, string>> = {
   boolean: 'true or false',
   integer: 'a whole number',
   object: 'an object in { }',
-  string: 'a text in quotes',
+  string: 'a string in quotes',
   'string,boolean,number,object':
-    'a text in quotes, true, false, a number, or like { "word": "plans:read" }',
+    'a string in quotes, true, false, a number, or like { "word": "plans:read" }',
 }
 
 /** Words a schema violation without quoting any value. */

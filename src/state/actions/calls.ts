@@ -76,7 +76,8 @@ export class Calls implements CallRunner {
   ): Promise<Performed<WriteResult>> {
     const { actions, quota, transactions, reads } = this.#parts
     const rule = actions.at(request.path)
-    if (rule === undefined) throw this.#failed(request.path, undefined, 'is unknown to this node')
+    if (rule === undefined)
+      throw this.#failed(request.path, undefined, 'is not defined on this node')
     const allowance = quota?.allowanceOf(request.by)
     const call = { ...this.#planned(request, options), rule, request, options, device, allowance }
     const cost = costOf([request])

@@ -80,7 +80,7 @@ function effectWriter(caller: Writer): EffectWriter {
 function inTime<T>(env: Env, run: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = env.setTimer(MAX_TRANSACTION_MS, () =>
-      reject(new Error(`its function has not ended in ${MAX_TRANSACTION_MS / 1000} s`)),
+      reject(new Error(`its function did not finish within ${MAX_TRANSACTION_MS / 1000} s`)),
     )
     run().then(resolve, reject).finally(cancel)
   })

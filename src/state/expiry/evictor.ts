@@ -83,7 +83,7 @@ export class Evictor {
     try {
       const now = countOf()
       if (Number.isSafeInteger(now) && now >= 1) return now
-      throw new TypeError(`countOf() gave ${String(now)}; it must be a whole number from 1 on`)
+      throw new TypeError(`countOf() gave ${String(now)}; it must be a whole number of at least 1`)
     } catch (error) {
       this.#failed(error)
       return count ?? Infinity

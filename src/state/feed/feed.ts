@@ -183,7 +183,9 @@ export class ChangeFeed {
       throw gone('the node has lost data since, or was restored from a backup')
     }
     if (Math.max(seq, began) < store.purgedSeq)
-      throw gone('it is too old, and deletes since then are forgotten (see --feed-keep-ms)')
+      throw gone(
+        'it is too old, and the deletes since then are no longer kept (see --feed-keep-ms)',
+      )
     // A store begins a new epoch when it finds damage. A damaged record is missing from the feed.
     if (epoch !== store.epoch && store.disk?.damage.paths().some((path) => matches(pattern, path)))
       throw gone("entries are damaged on the node's disk")

@@ -123,7 +123,8 @@ export class HistoryReader {
   async read(path: string, options: HistoryOptions = {}, viewer?: Viewer): Promise<PathVersions> {
     const { limit = DEFAULT_PAGE, before } = options
     assertPattern(path)
-    if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
+    if (isGlob(path))
+      throw skerryError('PATH_INVALID', path, 'it is a glob; use the path of one entry')
     assertWhole('limit', limit, 1, MAX_HISTORY_PAGE)
     if (before !== undefined) assertWhole('before', before, 0, Number.MAX_SAFE_INTEGER)
     const [rules, store] = [this.#rules, this.#store]

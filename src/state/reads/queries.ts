@@ -75,7 +75,8 @@ export class Queries {
    */
   read(path: string, anyOf?: Range['anyOf']): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
-    if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; list it instead')
+    if (isGlob(path))
+      throw skerryError('PATH_INVALID', path, 'it is a glob; use list to read several entries')
     this.#rules.assertOpen(path, 'read')
     const store = this.#store
     const query = anyOf && queryOf({ anyOf })

@@ -124,7 +124,11 @@ export class Rules {
    */
   assertNoCall(path: string): void {
     if (this.actions.at(path))
-      throw skerryError('CALL_INVALID', path, 'so only a set or push by itself can write it')
+      throw skerryError(
+        'CALL_INVALID',
+        path,
+        'so it can be written only by a set or push outside a batch',
+      )
   }
 
   /** The filters, most specific first. */
@@ -209,7 +213,12 @@ export class Rules {
     { before, recovery }: { before: Entry | undefined; recovery?: true },
   ): string {
     if (this.#isPresenceOnly(path))
-      throw skerryError('FILTER_REFUSED', 'presenceOnly', path, 'a room has no entries')
+      throw skerryError(
+        'FILTER_REFUSED',
+        'presenceOnly',
+        path,
+        'this path is a presence room, which stores no entries',
+      )
     const rule = this.#of('write').of(path)
     if (rule?.filter.write === undefined) return data
     const { write } = rule.filter

@@ -42,7 +42,8 @@ export function standardViolationOf(value: unknown, schema: StandardSchema): Vio
     if ('then' in outcome) {
       // The write is refused in any case. An unhandled rejection would end the process.
       outcome.catch(() => undefined)
-      const fault = 'a check of the schema is asynchronous or has thrown, which none may'
+      const fault =
+        'a check of the schema is asynchronous or has thrown; checks must be synchronous, and must not throw'
       return { fault, field: [], issues: () => [] }
     }
     const { issues } = outcome

@@ -78,7 +78,7 @@ export function commitAsked(options: CommitOptions): CommitAsked | undefined {
   const { commit, commitTimeoutMs, from } = options
   assertHonoured(othersIn(options, HONOURED), HONOURED)
   if (options.idempotencyKey !== undefined && typeof options.idempotencyKey !== 'string')
-    throw skerryError('REQUEST_INVALID', 'an idempotency key is a text')
+    throw skerryError('REQUEST_INVALID', 'an idempotency key must be a string')
   // A list has a time under this name.
   if (from !== undefined && from?.caller === undefined) throw unhonoured('from', [])
   if (commit === undefined) {

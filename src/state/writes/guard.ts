@@ -158,7 +158,7 @@ export class WriteGuard {
 
   #refuse(verb = this.#asked.op === 'delete' ? 'delete' : 'write', field = ''): never {
     const { anonymous, name = '' } = this.#by
-    if (anonymous) throw skerryError('UNAUTHENTICATED', 'it brings none')
+    if (anonymous) throw skerryError('UNAUTHENTICATED', 'no token was sent')
     throw skerryError('FORBIDDEN', name, verb, this.#asked.path, { field })
   }
 }

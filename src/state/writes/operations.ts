@@ -139,7 +139,7 @@ class Patching {
   /** Applies an `add`, `replace` or `remove` operation. */
   #change({ at, op, pointer }: PatchOperation, value?: Tree): void {
     if (op === 'remove' && pointer === '') {
-      throw invalid(at, 'the whole can not be removed; delete the entry instead')
+      throw invalid(at, "the root can't be removed; delete the entry instead")
     }
     if (pointer === '') return void (this.#tree = value!)
     if (op !== 'add') this.#find(pointer, at)
@@ -227,7 +227,7 @@ function readOperation(text: string, at: number): PatchOperation {
   if (NEEDS[op] === 'value' && value === undefined) throw invalid(at, "'value' is missing")
   const from = NEEDS[op] === 'from' ? readString(fields, 'from', at) : undefined
   if (op === 'move' && pointer.startsWith(`${from}/`)) {
-    throw invalid(at, 'nothing can be moved into itself')
+    throw invalid(at, "a value can't be moved into itself")
   }
   return { at, op, pointer, from, value }
 }
@@ -255,7 +255,7 @@ function namesIn(pointer: string, at: number): string[] {
   if (names.length > MAX_POINTER_DEPTH) throw invalid(at, 'its pointer is too deep')
   for (const [depth, name] of names.entries()) {
     if (name === '__proto__' || (name === 'prototype' && names[depth - 1] === 'constructor')) {
-      throw invalid(at, `'${pointer}' reaches for a prototype`)
+      throw invalid(at, `'${pointer}' refers to a prototype`)
     }
   }
   return names
@@ -356,7 +356,8 @@ function unfoldElements(
 const INDEX = /^(0|[1-9]\d{0,8}|-)$/
 
 function assertContainer(parent: Tree, name: string, at: number): void {
-  if (typeof parent === 'string') throw invalid(at, `'${name}' would be within a plain value`)
+  if (typeof parent === 'string')
+    throw invalid(at, `'${name}' would be inside a value that is not an object or array`)
   if (Array.isArray(parent) && !INDEX.test(name)) {
     throw invalid(at, `'${name}' is not an index of an array`)
   }

@@ -68,10 +68,11 @@ export async function undoing(
   }
   const { current, change, base, hasGap } = await versionsAround(version, history)
   if (change === undefined) throw skerryError('VERSION_UNKNOWN', path, version)
-  if (change.kind === 'overruled') refuse('it lost to another write, so nothing of it stands')
+  if (change.kind === 'overruled')
+    refuse('it was overruled by another write, so it has no effect to undo')
   if (hasGap) refuse('the version before it may have been lost in a restore', true)
   if (change.entry.data !== null && (change.entry.updated === 0n || base?.data === null))
-    refuse('it made the entry, so delete that instead')
+    refuse('it created the entry, so delete the entry instead')
   if (!base?.data) return refuse('the version before it is not kept')
   const now = current?.entry.data ?? undefined
   const condition = now === undefined ? { ifNoneMatch: '*' } : { ifMatch: current!.version }
@@ -184,7 +185,7 @@ function takenBack(
     const key = given!
     const now = values.get(key)
     if (ofChange!.counts.has(key))
-      refuse(`it both set and added to '${dotted(key)}', so set that anew`, true)
+      refuse(`it both set and added to '${dotted(key)}', so set that field again`, true)
     const [from, to] = [after, before].map((text) => text && amountOf(text))
     const isCount = ofBase!.counts.has(key) || ofCurrent!.counts.has(key)
     // A peer sends only its latest version, so the counter may differ by additions that never were in this history.

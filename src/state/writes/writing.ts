@@ -487,7 +487,10 @@ export class Planner {
     this.#options.rules.assertOpen(path, 'delete')
     if (!isGlob(path)) return assertNamesHonoured(request)
     if (!isUnconditional(request)) {
-      throw skerryError('CONDITION_INVALID', 'a glob names many; delete one by one')
+      throw skerryError(
+        'CONDITION_INVALID',
+        'it applies to one entry, not to a glob; delete each entry by its path',
+      )
     }
     // Refuse unknown options, since `{ done: true }` in the place of options would delete all entries.
     const [other] = othersIn(request, ['op', 'path', 'by', 'where', 'refusesUnknownFields'])
@@ -574,12 +577,16 @@ export class Planner {
     this.#options.rules.assertOpen(path, 'write')
     if (isGlob(path) !== (op === 'push')) throw skerryError('PATH_INVALID', path, WRONG_TARGET[op])
     if (op === 'push' && path.length - 1 + INDEX_LENGTH > MAX_PATH_LENGTH) {
-      throw skerryError('PATH_INVALID', path, 'no index fits behind it; use a shorter glob')
+      throw skerryError(
+        'PATH_INVALID',
+        path,
+        'it is too long to append a generated id; use a shorter glob',
+      )
     }
     this.#assertSize(data)
     // Data must survive being encoded as UTF-8.
     if (!(data as string & { isWellFormed(): boolean }).isWellFormed()) {
-      throw skerryError('JSON_INVALID', 'it holds half of a surrogate pair; escape it as \\ud8…')
+      throw skerryError('JSON_INVALID', 'it contains an unpaired surrogate; escape it as \\ud8…')
     }
   }
 
@@ -620,9 +627,9 @@ function countDeleted(written: readonly Written[]): WriteResult {
 }
 
 const WRONG_TARGET = {
-  set: 'a glob names many; push to it',
-  push: 'a push goes to a glob like users/*',
-  patch: 'a glob names many; patch one by one',
+  set: 'it is a glob; use push to add an entry, or set the path of one entry',
+  push: 'a push needs a glob, such as users/*',
+  patch: 'it is a glob; patch each entry by its path',
 }
 
 const patches: Record<PatchForm, typeof applyOperations> = {

@@ -43,7 +43,7 @@ export async function* backupPieces(
       if (typeof content === 'string') continue
     }
     const part = names[at]
-    if (part === undefined) throw skerryError('BACKUP_INVALID', 'it goes on behind its end')
+    if (part === undefined) throw skerryError('BACKUP_INVALID', 'it has data after its end')
     if (Array.isArray(content)) {
       const missing: string[] = []
       const chunk = content.map((pair) => readItem(pair, missing))
@@ -64,7 +64,7 @@ export async function* backupPieces(
 /** Verifies the checksum of a backup frame, and decodes the frame. Frames of older releases have no checksum. */
 function contentOf(payload: Uint8Array, crc32: Crc32): unknown {
   const value = checkedValue('', payload, crc32)
-  if (value === undefined) throw skerryError('BACKUP_INVALID', 'its bytes are not as written')
+  if (value === undefined) throw skerryError('BACKUP_INVALID', 'its checksum does not match')
   return unpack(value)
 }
 
@@ -96,7 +96,7 @@ async function* frames(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Ar
     pieces = [rest]
     length = rest.length
   }
-  if (length > 0) throw skerryError('BACKUP_INVALID', 'it ends within a record')
+  if (length > 0) throw skerryError('BACKUP_INVALID', 'it is truncated within a record')
 }
 
 function frameBytes(bytes: Uint8Array): number {

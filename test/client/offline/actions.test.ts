@@ -100,7 +100,7 @@ test('a client without offline gets the result or the refusal of the node', asyn
     message: 'a is taken',
   })
   await expect(runAction(bob, 'notes/*', book, { seat: 'b' })).rejects.toThrow(
-    'is unknown to this node',
+    'is not defined on this node',
   )
   expect(await node.state.list('notes/*')).toEqual([])
   expect(node.status().fleet[0]!.findings).toMatchObject([{ kind: 'actions' }])

@@ -68,9 +68,9 @@ const QUERIES: [string, string, string?][] = [
   ['where=tags:tea', '', 'use has'],
   ['where=name:has:e', '', 'not arrays'],
   ['where=n:contains:1', '', 'holds numbers, not texts'],
-  ['where=n:less:2', '', "'less:' is no operator"],
-  ['where=n=>2', '', "'>' is no operator"],
-  ['where=name:Zu*', '', "'*' is no operator"],
+  ['where=n:less:2', '', "'less:' is not an operator"],
+  ['where=n=>2', '', "'>' is not an operator"],
+  ['where=name:Zu*', '', "'*' is not an operator"],
   ['where=at>2026-01-31T09:10:00Z', 'a', 'use since'],
   ['where=day:since:2026-01-01T00:00Z', '', 'with a zone'],
   ['where=$updated>2020-01-01', '', 'use since'],
@@ -94,7 +94,7 @@ test.each([
     expect.soft(hints, query).toEqual(hint ? [expect.stringContaining(hint)] : [])
     expect.soft(names(await answer.json()), query).toBe(found)
   }
-  const hints = [expect.stringContaining('a sum leaves out')]
+  const hints = [expect.stringContaining('a sum skips')]
   expect(await state.count('x/*', { sum: 'stock' })).toEqual({ count: 3, sum: 0, source, hints })
   expect(await state.count('x/*', { where: { tags: { has: 7 } } })).toEqual({ count: 1, source })
   const [after] = await state.list('x/*', { orderBy: '$updated' })

@@ -57,7 +57,7 @@ test('an offline client answers $or from its copy', async () => {
 test.each([
   [[{}], /at least one condition/],
   [['tea'], /as an object/],
-  [[{ $or: [{ a: 1 }] }], /takes no \$or/],
+  [[{ $or: [{ a: 1 }] }], /\$or can't be nested/],
   [Array.from({ length: 17 }, (_, a) => ({ a })), /at most 16/],
   [{ group: 'tea' }, /a list of branches/],
   [[{ stock: 1 }, { grop: { ne: 'tea' } }], /grop/],

@@ -63,7 +63,7 @@ test('a mistaken order is refused, or gets a hint', async () => {
     [{ orderBy: 'priority:desc,due' }, orderBy],
     [{ orderBy: 'due:asc,"due":desc' }, 'each field once'],
     [{ orderBy: 'a:asc,b:asc,c:asc,d:asc,e:asc' }, 'at most 4'],
-    [{ orderBy, order: 'asc' }, 'directions already'],
+    [{ orderBy, order: 'asc' }, 'already has the directions'],
   ]
   for (const [options, advice] of mistakes)
     await expect(client.list('tasks/*', options)).rejects.toThrow(advice)

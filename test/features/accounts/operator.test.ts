@@ -83,7 +83,7 @@ test('restore-team gives nobody a team that is not lost, and needs a verified ow
     [gone, bob.id, 'it was deleted'],
     [ada.id, bob.id, 'the id of a user'],
     ...['*', 'a/b', '{sub}', ''].map((id) => [id, bob.id, 'one path segment'] as const),
-    ['lost', eve.email, 'has yet to verify'],
+    ['lost', eve.email, 'has not verified'],
     ['lost', 'nobody', 'ACCOUNT_NOT_FOUND'],
   ] as const)
     expect(await account(app, 'restore-team', team, '--owner', owner)).toMatchObject(failure(why))

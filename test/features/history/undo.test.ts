@@ -89,7 +89,7 @@ test('an undo that would destroy something else is refused, with the reason', as
   const before = await data()
   await expect(state.undo(PATH, typo)).rejects.toThrow(/price changed again.*skerry revert/)
   await expect(state.undo(PATH, sale)).rejects.toThrow('only added to counters')
-  await expect(state.undo(PATH, first)).rejects.toThrow('it made the entry')
+  await expect(state.undo(PATH, first)).rejects.toThrow('it created the entry')
   await expect(state.undo(PATH, '0'.repeat(24))).rejects.toMatchObject({
     code: 'SKERRY_VERSION_UNKNOWN',
   })

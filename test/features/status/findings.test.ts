@@ -114,7 +114,7 @@ test(
     hasPaper = () => {
       throw new Error('no cable')
     }
-    expect(await check(office)).toMatch(/shop can’t tell how its part 'printer' is\.\n.*no cable/)
+    expect(await check(office)).toMatch(/shop can’t check its part 'printer'\.\n.*no cable/)
     hasPaper = () => true
     expect(await check(office)).toBe(WELL)
   },

@@ -59,7 +59,7 @@ test.each<[Partial<Sketch>, Partial<Sketch['sync']>, string[]]>([
   [
     { indexes: [index('failed'), index('ready')] },
     {},
-    ['index: The index of a/* is out of use: e.'],
+    ['index: The index of a/* is unavailable: e.'],
   ],
   [{ deferred: 2 }, {}, ['clock: hides 2 versions until their time']],
   [{ events: { underReplicated: 2 } }, {}, ['events: 2 events have fewer copies than they']],

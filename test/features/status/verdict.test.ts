@@ -297,7 +297,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     status([report('office', [])], {
       indexes: [{ pattern: 'a/*', state: 'too-large', duplicateCount: 0, duplicates: [] }],
     }),
-    ['later index:  The index of a/* is out of use: it does not fit into memory. [See why]'],
+    ['later index:  The index of a/* is unavailable: it does not fit into memory. [See why]'],
   ],
   [
     'keepers that are missing',

@@ -194,8 +194,8 @@ describe('an import', () => {
   })
 
   test.each([
-    ['WRITE_UNSETTLED', 'these may be written or not'],
-    ['NODE_UNREACHABLE', 'these may be written or not'],
+    ['WRITE_UNSETTLED', 'these may or may not have been written'],
+    ['NODE_UNREACHABLE', 'these may or may not have been written'],
     ['FORBIDDEN', 'none of these is written'],
   ])('of records that ends with %s says: %s', async (code, said) => {
     const answer = [503, `{"code":"SKERRY_${code}","message":"no"}`] as const

@@ -63,17 +63,17 @@ test.each([
 })
 
 test.each([
-  ['token add till --read a --expires 2020-01-31', 'has passed already'],
+  ['token add till --read a --expires 2020-01-31', 'is in the past'],
   ['token add till --read a --expires tomorrow', 'must be a date such as 2027-01-31'],
   ['token add till --role pilot', "there is no role 'pilot'"],
   ['token remove nobody', "it has no token of 'nobody'"],
   ['person remove nobody', "it has no user 'nobody'"],
   ['person invite nobody', "it has no user 'nobody'"],
-  ['person invite ada --role cashier', 'is there already'],
+  ['person invite ada --role cashier', 'already exists'],
   ['person invite ada --at south/*', 'add --role'],
   ['person invite ada --office ftp://a', 'https://office.example'],
   ['person accept latest', "use the number from 'skerry status'"],
-  ['person change ada --name SAM', 'is there already'],
+  ['person change ada --name SAM', 'already exists'],
   ['person change ada', 'give --role or --at'],
   ['person change ada --at north//a', 'north//a'],
   ['person add eve --role cashier', '--password-stdin'],

@@ -117,7 +117,7 @@ describe("a user's token", () => {
       'has expired',
     ],
     ['a clock that is set back', ({ env }) => env.stepClock(-2 * HOUR_MS), 'set back'],
-    ['a new password', async ({ users }) => (users.somebody = await newAda()), 'withdrawn'],
+    ['a new password', async ({ users }) => (users.somebody = await newAda()), 'revoked'],
   ])('ends with %s', async (_name, change, message) => {
     const signed = await signing()
     await signed.signer.refresh(signed.token)
@@ -129,12 +129,12 @@ describe("a user's token", () => {
     const { signer, token, users } = await signing()
     const checking = signer.principalOf(token)
     users.somebody = undefined
-    await expect(checking).rejects.toThrow('withdrawn')
+    await expect(checking).rejects.toThrow('revoked')
   })
 
   test('is accepted by another server only if that shares the store', async () => {
     const { store, newSigner, token } = await signing()
-    await expect(newSigner().principalOf(token)).rejects.toThrow('of another node')
+    await expect(newSigner().principalOf(token)).rejects.toThrow('issued by another node')
     // Only shared stores have this method.
     Object.assign(store, { lead() {} })
     expect(await newSigner().principalOf(token)).toMatchObject({ name: 'ada' })

@@ -63,7 +63,7 @@ test('an id stays retired after a removal by hand, and is given back only on req
   await expect(hire(path, { name: 'eve', id: 'sam' })).rejects.toThrow(
     "another user has the id 'sam'",
   )
-  await expect(hire(path, { name: 'eve', id: '*' })).rejects.toThrow('an id has none of')
+  await expect(hire(path, { name: 'eve', id: '*' })).rejects.toThrow('an id must not contain')
 })
 
 test('the first edit of a file with users but no state says how to retire former names', async () => {

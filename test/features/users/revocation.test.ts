@@ -23,7 +23,7 @@ test.each(['principalOf', 'refresh'] as const)(
     const { token } = await signer.sign(users.withId('ada')!)
     const checking = signer[method](token)
     list = changed
-    await expect(checking).rejects.toThrow('withdrawn')
+    await expect(checking).rejects.toThrow('revoked')
   },
 )
 

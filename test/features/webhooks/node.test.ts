@@ -139,7 +139,7 @@ test.each<[RegExp, () => object, ServerOptions?]>([
   [/url.*http:\/\//, () => ({ url: 'localhost:9/private-key' })],
   [/url.*headersFile/, () => ({ url: 'https://ada:private-key@localhost/' })],
   [/url/, () => ({ url: undefined })],
-  [/secretFile.*no file/, () => ({ secretFile: 'whsec_private-key' })],
+  [/secretFile.*no such file/, () => ({ secretFile: 'whsec_private-key' })],
   [/secretFile.*line 2/, () => ({ secretFile: fileWith('\nprivate-key') })],
   [/secretFile.*24 bytes/, () => ({ secretFile: fileWith('whsec_c2hvcnQ=') })],
   [/headersFile.*line 1/, () => ({ headersFile: fileWith('Bearer private-key') })],

@@ -103,7 +103,7 @@ test.each<[string, object | undefined, string]>([
   ['editor', { 'a.{team}': 'x' }, 'the only placeholder'],
   ['editor:*', {}, 'one path segment'],
   ['nobody', {}, 'there is no role'],
-  ['auditor', { a: ['x'] }, 'must be a text'],
+  ['auditor', { a: ['x'] }, 'must be a string'],
   ['auditor', { a: {} }, 'is empty'],
   ['auditor', { a: { word: 'x y' } }, 'one word'],
   ['auditor', { a: 2 ** 53 }, 'must be whole'],

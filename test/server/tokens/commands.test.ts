@@ -26,7 +26,7 @@ test('token add makes a private file, and adds to one without changing its token
 })
 
 test.each([
-  ['ada', '{"tokens":[]}', /give it a permission/],
+  ['ada', '{"tokens":[]}', /the token has no permission/],
   ['ada --read a//b', '{"tokens":[]}', /a\/\/b/],
   ['ada --admin', '{"tokens":[', /not JSON/],
 ])('token add %s on %s is refused, and leaves the file', async (words, text, message) => {

@@ -191,7 +191,7 @@ test('a writer who may not read the entry learns nothing of it', async () => {
   expect((await patch('own', wrong)).text).toContain('SKERRY_SCHEMA_VIOLATED')
   expect((await patch('other', wrong)).text).toContain('which you may not read')
   const stale = { 'if-match': '"0"' }
-  expect((await patch('own', { status: 1 }, stale)).text).toMatch(/is there as \\"\w{24}/)
+  expect((await patch('own', { status: 1 }, stale)).text).toMatch(/exists with version \\"\w{24}/)
   expect((await patch('other', { reports: { ada: '' } }, stale)).text).not.toMatch(/[\da-f]{24}/)
   expect((await patch('other', { reports: { ada: 'late' } })).status).toBe(200)
 })

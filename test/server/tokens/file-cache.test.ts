@@ -50,9 +50,9 @@ function reloaded(change: object): [TokenFile, TokenFile] {
 test.each([
   [{ roles: {} }, "there is no role 'editor:red'"],
   [{ people: [{ ...ada, roles: ['boss'] }] }, "there is no role 'boss'"],
-  [{ people: [{ ...ada, id: 'a/b' }] }, 'an id has none of'],
+  [{ people: [{ ...ada, id: 'a/b' }] }, 'an id must not contain'],
   [{ people: [ada, { ...bob, roles: [] }] }, '/people/1/roles'],
-  [{ people: [ada, ada] }, 'a user of that name is there already'],
+  [{ people: [ada, ada] }, 'a user with that name already exists'],
   [{ people: [{ ...ada, id: 'bob' }, bob] }, "another user has the id 'bob'"],
 ])('a reload and an edit still refuse mistake %#', (change, message) => {
   expect(() => reloaded(change)).toThrow(message)

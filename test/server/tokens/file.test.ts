@@ -11,7 +11,7 @@ const withUser = (change: object) => ({ roles, people: [{ ...ada, ...change }] }
 
 test.each<[unknown, string]>([
   ['{\n"tokens": [\n{"token": "secret-0123456789",}]}', 'it is not JSON: see line 3'],
-  ['{\n"tokens": [\n{"token": "secret-0123456789"},\n]}', 'line 3, which has a comma too many'],
+  ['{\n"tokens": [\n{"token": "secret-0123456789"},\n]}', 'line 3, which has an extra comma'],
   ['{\n"tokens": [\n{"token": secret}]}', 'see line 3: '],
   [[], 'it must be an object in { }'],
   [{}, "it lacks 'tokens' or 'people'"],
@@ -46,9 +46,9 @@ test.each<[unknown, string]>([
     withUser({ roles: ['constructor'] }),
     "there is no role 'constructor'; use one of cashier, reader, operator",
   ],
-  [withUser({ name: 'a/b' }), 'a name has none of'],
+  [withUser({ name: 'a/b' }), 'a name must not contain'],
   [{ people: [ada] }, 'add "roles": { "cashier": [{'],
-  [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a user of that name is there already'],
+  [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a user with that name already exists'],
   [withUser({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
   [withUser({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
   [withUser({ ...pin, roles: ['operator'] }), "a PIN is too weak for the permission 'admin'"],

@@ -86,7 +86,7 @@ test('the log reports once that fetching keys fails and once that it works, and 
     await expect.poll(() => env.timers, { interval: 2 }).toBe(1)
   }
   expect(lines).toMatchObject([
-    ['warn', containing('can not be fetched'), {}],
+    ['warn', containing("can't be fetched"), {}],
     ['info', containing('again'), {}],
   ])
   expect([changed.mock.calls.length, state.authorizations]).toEqual([1, Array(4).fill(undefined)])
@@ -130,7 +130,7 @@ test('a caller with an invalid token is anonymous, and gets the reason when it n
   ).start()
   for (const [token, why] of [
     [tokens[0]!.token, 'has expired'],
-    ['other', 'is not known'],
+    ['other', 'unknown token'],
     [await signed({ aud: 'x' }), 'aud'],
   ]) {
     const caller = await all.principalOf({ headers: { authorization: `bearer ${token}` } })

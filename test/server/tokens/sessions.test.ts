@@ -81,7 +81,9 @@ describe('tokens', () => {
     })
     expect(await all.principalOf(offering('json'))).toMatchObject({ anonymous: true })
     expect(() => all.principalOf(offering('bearer'))).toThrow('followed by a token')
-    expect(() => all.principalOf({ headers: { authorization: 'Basic YTpi' } })).toThrow("'Bearer'")
+    expect(() => all.principalOf({ headers: { authorization: 'Basic YTpi' } })).toThrow(
+      "'Authorization' is malformed",
+    )
   })
 
   test('from an issuer add the anonymous permissions to their own, and keep their expiry and nodes', async () => {

@@ -247,7 +247,7 @@ test('a changed token file takes effect at once, and a broken one changes nothin
       .toBeGreaterThan(before)
   }
   await replace('{"tokens": [')
-  expect(logged.at(-1)).toContain('kept as before')
+  expect(logged.at(-1)).toContain('the previous version stays in use')
   expect(await status(tokens.guest)).toBe(200)
   await replace('{"tokens": []}')
   expect(await status(tokens.guest)).toBe(401)
@@ -260,7 +260,7 @@ test.each([
   ['an unknown verb', { tokens: [], anonymous: [{ verbs: ['fly'] }] }, /\/anonymous\/0\/verbs\/0/],
   ['a path that is none', { tokens: [], anonymous: [{ verbs: [], paths: ['a//b'] }] }, /a\/\/b/],
   ['an unknown field', { tokens: [], users: [] }, /unknown field 'users'/],
-  ['one token twice', { tokens: [file.tokens[0], file.tokens[0]] }, /there already/],
+  ['one token twice', { tokens: [file.tokens[0], file.tokens[0]] }, /listed twice/],
 ])('a token file with %s is refused, and the node does not start', async (_name, content, said) => {
   const path = `${await directory()}/tokens.json`
   await writeFile(path, typeof content === 'string' ? content : JSON.stringify(content))

@@ -42,7 +42,7 @@ test('a withdrawn token ends its sockets and links at once; others stay', async 
   const ended = once(live, 'close') as Promise<[number, Buffer]>
   await file.write([entry('ada')])
   const [code, reason] = await ended
-  expect([code, reason.toString()]).toEqual([1008, expect.stringContaining('withdrawn')])
+  expect([code, reason.toString()]).toEqual([1008, expect.stringContaining('revoked')])
   await expect.poll(() => leader.status().sync.links.length).toBe(0)
   await node.state.text.set('users/forged', '1')
   await leader.state.text.set('users/ada', '1')

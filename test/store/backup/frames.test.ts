@@ -20,8 +20,8 @@ describe('a backup', () => {
 
   test.each([
     [/records are missing/, [record, frame(2)]],
-    [/behind its end/, [record, frame(1), record]],
-    [/not as written/, [record.with(record.length - 1, 2), frame(1)]],
+    [/data after its end/, [record, frame(1), record]],
+    [/checksum does not match/, [record.with(record.length - 1, 2), frame(1)]],
   ])('is refused with %s', async (why, frames) => {
     await expect(allOf(backupPieces(arriving(frames)))).rejects.toThrow(why)
   })

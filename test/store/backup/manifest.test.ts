@@ -20,7 +20,7 @@ describe('a backup', () => {
 
   test('is not restored from a folder without a manifest, and the error names the likely cause', async () => {
     const folder = await directory()
-    await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(/no finished.*--keep/)
+    await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(/not a finished.*--keep/)
   })
 
   test.each([{ format: 3 }, { sha256: 1 }])(
@@ -31,7 +31,7 @@ describe('a backup', () => {
       const manifest = await writeBackup(folder, store.backup!())
       await writeFile(`${folder}/backup.json`, JSON.stringify({ ...manifest, ...change }))
       await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(
-        /not one of this version/,
+        /has a format that this version can't read/,
       )
     },
   )

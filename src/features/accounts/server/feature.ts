@@ -114,7 +114,7 @@ function* findings(
       urgency: 'now',
       says: `${id} ${problem}.`,
       advice:
-        'Check the mail server. The log has the errors. This ends with the next mail that is sent.',
+        'Check the mail server. The log has the errors. This finding clears once a mail is sent.',
     }
   }
   if (usage >= NEARLY_FULL) {

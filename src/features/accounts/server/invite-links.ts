@@ -83,6 +83,6 @@ function textIn({ body }: GenericEndpointContext, field: string): string {
   if (typeof value === 'string' && value !== '') return value
   throw new APIError('BAD_REQUEST', {
     code: 'VALIDATION_ERROR',
-    message: `${field} must be a text`,
+    message: `${field} must be a string`,
   })
 }

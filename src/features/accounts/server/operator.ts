@@ -133,7 +133,7 @@ export class AccountOperator {
     // Users and teams share the markers of deletions.
     if (draft.having('user', 'id', team).length > 0) throw refusal('that is the id of a user')
     const { id, emailVerified } = userIn(draft, user)
-    if (!emailVerified) throw refusal('the owner has yet to verify their address')
+    if (!emailVerified) throw refusal('the owner has not verified their address yet')
     const isRestoring = draft.having('organization', 'id', team)[0]?.['isRestoring']
     const members = draft.having('member', 'organizationId', team)
     if (members.some(({ userId }) => !isRestoring || userId !== id))

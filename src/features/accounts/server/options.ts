@@ -92,8 +92,13 @@ function checkBetterAuthOptions(options: BetterAuthOptions): void {
     if (value !== undefined && value !== allowed) invalid(name, 'changed', `${why}; leave it out`)
   }
   for (const name of ['database', 'secondaryStorage'] as const)
-    only(name, options[name], undefined, "accounts lie in the node's store")
-  only('basePath', options.basePath, undefined, "the routes lie at 'baseURL' and /_skerry/auth")
+    only(name, options[name], undefined, "accounts are kept in the node's store")
+  only(
+    'basePath',
+    options.basePath,
+    undefined,
+    "the routes are served at 'baseURL' and /_skerry/auth",
+  )
   only('generateId', advanced?.database?.generateId, undefined, 'the node makes the ids')
   only('advanced.ipAddress', advanced?.ipAddress, undefined, "'trustedProxies' names your proxies")
   only('telemetry', options.telemetry?.enabled, false, 'a node sends none')

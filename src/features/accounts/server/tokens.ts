@@ -93,17 +93,17 @@ export class AccountTokens implements AccountSource {
   async #verify(token: string): Promise<Principal> {
     const { store, tables } = this.#parts
     const claims = this.#claimsOf(token)
-    if (!claims) throw refusal('the one it brings is not known')
+    if (!claims) throw refusal('unknown token')
     const { sub, sid } = claims
     await store.catchUp?.()
     // Only the marker of a deletion counts. A user who is merely missing may have been lost in a restore.
     if (this.#isDeleted(sub))
-      throw withReason('account-deleted', refusal('its account was deleted'))
+      throw withReason('account-deleted', refusal('the account was deleted'))
     // A server of 0.7.0 on the same store still makes sessions for a suspended user.
-    if (suspensionOf(tables, sub)) throw refusal('its account is suspended')
+    if (suspensionOf(tables, sub)) throw refusal('the account is suspended')
     const expiresMs = Date.parse(String(tables.get('session', sid)?.['expiresAt']))
     // Better Auth dates its rows by the machine's clock.
-    if (!(expiresMs > Date.now())) throw refusal('its session has ended')
+    if (!(expiresMs > Date.now())) throw refusal('the session has ended')
     return this.#holderOf(sub, sid, expiresMs)
   }
 
@@ -112,7 +112,7 @@ export class AccountTokens implements AccountSource {
     const members = [...tables.of('member').having('userId', id)]
     const roles = [...new Set([...this.#roles, ...members.flatMap((one) => this.#rolesIn(one))])]
     const permissions = this.#permissionsOf(id, roles)
-    if (!permissions) throw refusal('its user has an id that the token file uses')
+    if (!permissions) throw refusal("the user's id is also used in the token file")
     let checkedFile = authentication.file
     // All open sockets are asked at each change of a member, so this must be quick.
     const isWithdrawn = (): boolean => {

@@ -29,9 +29,9 @@ function emptyStart({ beforeEmptyStart: [first, second] }: ScheduleStatus): Prob
   const between = second ? `, and the last after an earlier empty start is ${second}` : ''
   return {
     urgency: 'now',
-    says: `began empty, but has backups of other data. The last is ${first}${between}.`,
+    says: `started with an empty data directory, but has backups of other data. The last is ${first}${between}.`,
     advice:
-      'Newer backups may lack that data. Stop the node, and start it on its own disk, or restore that backup into a new directory. Keep the present directory if it has writes that you need. If it began empty on purpose, move the earlier backups elsewhere.',
+      'Newer backups may lack that data. Stop the node, and start it on its own disk, or restore that backup into a new directory. Keep the present directory if it has writes that you need. If it started empty on purpose, move the earlier backups elsewhere.',
   }
 }
 
@@ -40,7 +40,7 @@ function missing({ dir, missingNotice }: ScheduleStatus): Problem | undefined {
   return {
     urgency: 'now',
     says: `has found none of its earlier backups in ${dir}.`,
-    advice: `If their disk is not mounted, new backups may lie on the disk of the data: mount it. If you have moved or deleted them on purpose, delete ${missingNotice}.`,
+    advice: `If their disk is not mounted, new backups may be on the same disk as the data: mount it. If you have moved or deleted them on purpose, delete ${missingNotice}.`,
   }
 }
 
@@ -56,7 +56,7 @@ function stopped({ dir, failure, overdueAgeMs, leads }: ScheduleStatus): Problem
     urgency: 'now',
     says: `has stored no scheduled backup for ${spanOf(overdueAgeMs)}.`,
     advice: leads
-      ? `One is under way. If it does not end, check the disk of ${dir}.`
+      ? `A backup is running. If it does not finish, check the disk of ${dir}.`
       : 'The server that runs the links takes the backups. Check its status, and that it has the option backup.',
   }
 }

@@ -103,7 +103,7 @@ export function recipientsOf(manifest: AnyManifest): string {
 
 /** Says why a backup can't replace older ones; undefined if it can. */
 export function faultOf(manifest: AnyManifest): string | undefined {
-  if (manifest.beganEmpty) return 'the node began empty; see skerry status'
+  if (manifest.beganEmpty) return 'the node started with an empty data directory; see skerry status'
   const { records, files } = gapsIn(manifest)
   return records + files > 0 ? 'the new one lacks damaged records or files' : undefined
 }

@@ -54,7 +54,8 @@ export function assertMayUpload(
   if (!isOpen) state.assertOpen(EVERYTHING, 'write')
   for (const path of paths) {
     assertWritable(path)
-    if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one entry')
+    if (isGlob(path))
+      throw skerryError('PATH_INVALID', path, 'it is a glob; use the path of one entry')
     assertMayTry(principal, 'write', path)
     state.assertOpen(path, 'write')
   }

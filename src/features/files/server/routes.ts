@@ -148,7 +148,7 @@ async function* bodyOf({ body }: FastifyRequest): AsyncGenerator<Uint8Array> {
     if (body !== undefined) yield* (body as Readable).iterator({ destroyOnReturn: false })
   } catch (error) {
     if (error instanceof SkerryError) throw error
-    throw skerryErrorFrom(error, 'REQUEST_INVALID', `its body broke off: ${messageOf(error)}`)
+    throw skerryErrorFrom(error, 'REQUEST_INVALID', `its body is incomplete: ${messageOf(error)}`)
   }
 }
 

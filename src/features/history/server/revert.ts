@@ -72,7 +72,7 @@ export function revertRoute(
 function textIn(fields: Record<string, unknown>, name: string): string | undefined {
   const value = fields[name]
   if (value === undefined || typeof value === 'string') return value
-  throw skerryError('REQUEST_INVALID', `'${name}' must be a text`)
+  throw skerryError('REQUEST_INVALID', `'${name}' must be a string`)
 }
 
 function timeOf(name: string, text: string): bigint {

@@ -67,7 +67,8 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
 
 async function revert(state: State, request: FastifyRequest, reply: FastifyReply): Promise<string> {
   const path = pathOf(request)
-  if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
+  if (isGlob(path))
+    throw skerryError('PATH_INVALID', path, 'it is a glob; use the path of one entry')
   const asked: Reversion = {
     ...conditionOf(request.headers),
     ...reversionIn(bodyText(request.body as Buffer | undefined)),

@@ -59,7 +59,7 @@ export class PivotGate {
     if (signed && !principal.authenticated) {
       throw skerryError(
         'UNAUTHENTICATED',
-        'it has no token, and is not signed with the cluster secret',
+        'the request has no token, and is not signed with the cluster secret',
       )
     }
     request.principal = principal

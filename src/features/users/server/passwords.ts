@@ -85,7 +85,7 @@ export class Passwords {
     }
     const waitMs = this.#guesses.waitMs(guess)
     if (waitMs === Infinity) throw skerryError('SIGN_IN_LOCKED', MAX_FAILURES)
-    if (waitMs > 0) throw delayed(request, 'too many passwords were wrong', waitMs / 1000)
+    if (waitMs > 0) throw delayed(request, 'too many wrong passwords', waitMs / 1000)
     return guess
   }
 }

@@ -76,7 +76,7 @@ export function signInRequest(
 
 function credentialsIn(text: string): { name: string; password: string } {
   const invalid = () =>
-    skerryError('REQUEST_INVALID', "send a JSON object with the texts 'name' and 'password'")
+    skerryError('REQUEST_INVALID', "send a JSON object with the strings 'name' and 'password'")
   let given: { name?: unknown; password?: unknown } | null
   try {
     given = JSON.parse(text) as typeof given

@@ -86,7 +86,7 @@ export class Signer {
    * @throws SKERRY_UNAUTHENTICATED, or SKERRY_REQUEST_INVALID for a token of another kind
    */
   async refresh(token: string | undefined): Promise<IssuedToken> {
-    if (token === undefined) throw skerryError('UNAUTHENTICATED', 'it brings none')
+    if (token === undefined) throw skerryError('UNAUTHENTICATED', 'no token was sent')
     if (!claimsOf(token))
       throw skerryError('REQUEST_INVALID', 'only the token of a sign-in can be renewed')
     // Read the clock once, or a jump between check and signature would renew an expired token.
@@ -154,12 +154,9 @@ export class Signer {
     if (!this.#keys.has(kid) && store.lead !== undefined) await this.load()
     // One message for all causes, or made-up tokens would reveal which names exist.
     const unknown = () =>
-      skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
+      skerryError('UNAUTHENTICATED', 'the token was revoked, or was issued by another node')
     const expired = () =>
-      withReason(
-        'token-expired',
-        skerryError('UNAUTHENTICATED', `the one it brings ${TOKEN_EXPIRED}`),
-      )
+      withReason('token-expired', skerryError('UNAUTHENTICATED', `the token ${TOKEN_EXPIRED}`))
     if (!this.#keys.has(kid)) throw unknown()
     const password = this.#users.withId(sub)?.password
     const { payload } = await jwtVerify<SessionClaims>(token, this.#keyOf(kid, password ?? ''), {
@@ -171,10 +168,7 @@ export class Signer {
       if (await this.#isOfRemovedUser(token))
         throw withReason(
           'account-deleted',
-          skerryError(
-            'UNAUTHENTICATED',
-            'the one it brings was withdrawn, since its user was removed',
-          ),
+          skerryError('UNAUTHENTICATED', 'the token was revoked, since its user was removed'),
         )
       if (error instanceof errors.JWTExpired) throw expired()
       throw error instanceof errors.JOSEError ? unknown() : error
@@ -191,7 +185,7 @@ export class Signer {
     if (isFromFuture())
       throw skerryError(
         'UNAUTHENTICATED',
-        'the one it brings is from before its clock was set back',
+        "the token was issued before the node's clock was set back",
       )
     const principal = new Holder(user.id, user.rights, {
       expiresMs,

@@ -107,7 +107,7 @@ export class Accounts {
       assertUser(user, this.file)
       if (/\p{Cs}/u.test(user.name)) throw new Error('the name is not valid Unicode')
       if ((this.named(user.name) ?? replaced) !== replaced)
-        throw new Error('a user of that name is there already')
+        throw new Error('a user with that name already exists')
     } catch (error) {
       throw skerryErrorFrom(error, 'USER_INVALID', messageOf(error))
     }

@@ -80,8 +80,7 @@ export class Users {
   ): Promise<Omit<T, 'person'> & { person: User }> {
     const { person, ...rest } = await this.#file.edit((accounts) => {
       // The caller may have been removed while this request waited.
-      if (by.isWithdrawn?.())
-        throw skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn')
+      if (by.isWithdrawn?.()) throw skerryError('UNAUTHENTICATED', 'the token was revoked')
       const wasAdmin = canAdminister(accounts, by.name)
       const result = change(accounts)
       if (wasAdmin && !canAdminister(accounts, by.name))
