@@ -101,6 +101,12 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['events', 'export', 'FILE'],
   ['events', 'repair'],
   ['events', 'under-replicated'],
+  ['events', 'consumers'],
+  ['events', 'reset', 'a', '--from', 'now'],
+  ['events', 'dead-letters', 'a'],
+  ['events', 'replay', 'a'],
+  ['events', 'discard', 'a'],
+  ['events', 'forget', 'a'],
 ]
 
 /** It waits for a node to come, and says so. */
