@@ -10,6 +10,7 @@ import type { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
+import type { QuotaUse } from '../state/quota.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
@@ -237,6 +238,12 @@ export class Server {
     } satisfies Partial<NodeStatus>
   }
 
+  /** Leaves out those whom the operator has stopped already, since nothing is left to do about them. */
+  #limitedUsers(): QuotaUse[] {
+    const limited = this.#text.parts.quota?.limited ?? []
+    return limited.filter(({ user }) => !this.#accessControl.tokens?.hasLostAccess(user))
+  }
+
   #diagnose(): Diagnosis {
     return diagnoseAll(this.id, [
       { name: 'server', diagnose: () => diagnoseServer(this.#facts(), this.#space.report) },
@@ -249,10 +256,7 @@ export class Server {
         diagnose: () => diagnoseActions(this.id, this.#text.parts.actionFailures.current),
       },
       { name: 'watches', diagnose: () => diagnoseWatches(this.id, this.#text.watchMemory) },
-      {
-        name: 'quota',
-        diagnose: () => diagnoseQuota(this.id, this.#text.parts.quota?.limited ?? []),
-      },
+      { name: 'quota', diagnose: () => diagnoseQuota(this.id, this.#limitedUsers()) },
       {
         name: 'tokens',
         diagnose: () => diagnoseRepeatedNames(this.id, this.#accessControl.tokens?.repeatedNames),

@@ -107,6 +107,8 @@ export interface TokenAuthenticator extends Authenticator {
   keepKeysIn(store: Store): Promise<void>
   /** Returns the id of the user with this name, if the two differ, as after a rename. */
   differingIdOf(name: string): string | undefined
+  /** True if the caller with this name is known to have no access any more, as after a suspension or a removal. */
+  hasLostAccess(name: string): boolean
   follow(open: Open): Session
   /** Aborts an unfinished HTTP response when its token becomes invalid. `answers` lists the unfinished responses. */
   followAnswers(answers: () => Iterable<Open>): void

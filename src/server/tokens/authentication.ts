@@ -21,7 +21,7 @@ import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
 import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
-import type { TokenFile } from './schema.ts'
+import { idOf, type TokenFile } from './schema.ts'
 import { TokenFileCache } from './file-cache.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
@@ -49,6 +49,8 @@ export interface AccountSource {
   principalOf(token: string): Promise<Principal> | undefined
   /** Throws if a token file does not suit the accounts. The earlier one then stays in use. */
   check(file: TokenFile): void
+  /** True for a suspended or deleted account, and undefined for an id that was never that of an account. */
+  hasLostAccess(id: string): boolean | undefined
 }
 
 /** A node's own token file, and the list from its leader. */
@@ -130,6 +132,16 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   differingIdOf(name: string): string | undefined {
     const id = this.#more?.userIdOf(name)
     return id !== undefined && foldedName(id) !== foldedName(name) ? id : undefined
+  }
+
+  hasLostAccess(name: string): boolean {
+    const { own, received } = this.tokenFiles
+    const lists = (file?: TokenFile) =>
+      file?.tokens?.some((token) => token.name === name) ||
+      file?.people?.some((user) => idOf(user) === name)
+    if (lists(own) || lists(received)) return false
+    // Only an identity provider knows whether one of its users still has access.
+    return this.#accounts?.hasLostAccess(name) ?? this.#jwt === undefined
   }
 
   follow({ principal, end }: Open): Session {

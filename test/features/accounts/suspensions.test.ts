@@ -203,3 +203,21 @@ test('a suspended administrator loses the sessions in which they act as others',
   await account(app, 'suspend', ada.email)
   expect([ada.id, await ada.write(), await bob.write()]).toEqual([bob.id, 401, 200])
 })
+
+test('the status no longer asks to suspend a user at their quota who is suspended or deleted', async () => {
+  const app = await startApp({}, { quota: { bytesPerDay: 1 } })
+  const [ada, bob] = [await signUp(app, 'ada'), await signUp(app, 'bob')]
+  for (const user of [ada, bob])
+    expect([await user.write(), await user.write()]).toEqual([200, 429])
+  const named = () => {
+    const findings = JSON.stringify(app.node.status().fleet[0]!.findings)
+    return [ada, bob].map(({ id }) => findings.includes(id))
+  }
+  expect(named()).toEqual([true, true])
+  await account(app, 'suspend', ada.id)
+  expect(named()).toEqual([false, true])
+  await account(app, 'resume', ada.id)
+  expect(named()).toEqual([true, true])
+  for (const { id } of [ada, bob]) await account(app, 'delete', id)
+  expect(app.node.status().fleet[0]!.findings).toEqual([])
+})

@@ -167,3 +167,13 @@ test('keys are fetched each minute; while that fails the last ones count, and th
   await expect.poll(() => server.status().accessErrors).toEqual([])
   expect(await status(2)).toBe(401)
 })
+
+test('the status names a user of the issuer who has reached a quota', async () => {
+  const options = { jwt: jwt(await keyFile()), quota: { bytesPerDay: 1 } }
+  const node = await runningNode(options, new ManualEnv())
+  const headers = { authorization: `Bearer ${await signed(claims)}` }
+  const request = { method: 'POST', body: '1', headers }
+  for (const status of [200, 429])
+    expect((await fetch(`${node.url}/users/1`, request)).status).toBe(status)
+  expect(JSON.stringify(node.status().fleet[0]!.findings)).toContain('ada (bytesPerDay)')
+})

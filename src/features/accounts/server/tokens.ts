@@ -68,6 +68,12 @@ export class AccountTokens implements AccountSource {
     return token.startsWith(HEADER) ? this.#verify(token) : undefined
   }
 
+  hasLostAccess(id: string): boolean | undefined {
+    const { tables } = this.#parts
+    if (tables.get('deleted', id)) return true
+    return tables.get('user', id) && suspensionOf(tables, id) !== undefined
+  }
+
   #signed(claims: string): string {
     return `${HEADER}${claims}.${sign(this.#secret, HEADER + claims)}`
   }
