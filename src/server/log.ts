@@ -1,3 +1,5 @@
+import { inspect } from 'node:util'
+
 /** The logger of a node; a pino logger fits. */
 export interface Logger {
   info(fields: object, message: string): void
@@ -11,6 +13,12 @@ export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
     if (logger) logger.error({ err: error }, 'a listener or a timer failed; the node goes on')
     else process.emitWarning(error instanceof Error ? error : String(error))
   }
+}
+
+/** Reports why an action has failed: to the log, or without a logger as a process warning. Its caller is not told. */
+export function logFailedAction(logger: Logger | undefined, path: string, error: unknown): void {
+  if (logger) logger.error({ err: error, path }, 'an action failed')
+  else warnProcess(`an action failed at ${JSON.stringify(path)}: ${inspect(error)}`)
 }
 
 /** Warns of a risk to data: in the log, or without a logger as a process warning. */

@@ -11,7 +11,7 @@ import type { Conflict } from '../sync/options.ts'
 import { warningOnce } from '../core/strictness.ts'
 import type { Principal } from './access/access.ts'
 import { isNode } from './access/policy.ts'
-import { silent, warnOperator } from './log.ts'
+import { logFailedAction, silent, warnOperator } from './log.ts'
 import { mergeWarning } from './merge-warning.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -42,7 +42,7 @@ export function stateOn(
     quota: options.quota && new Quota(options.quota, env, (writer) => isNode(writer as Principal)),
     filters,
     actions: options.actions,
-    actionFailed: ({ path, error }) => logger.error({ err: error, path }, 'an action failed'),
+    actionFailed: ({ path, error }) => logFailedAction(options.logger, path, error),
     history: options.askedHistory,
     merge: options.merge,
     static: options.static,

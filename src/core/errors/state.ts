@@ -168,7 +168,7 @@ export const stateErrors = {
     // A status from 500 would make a device hold back its whole outbox.
     status: 424,
     message: (action: string, why: string) =>
-      `the action '${excerpt(action)}' ${why}; nothing was written, so try again later`,
+      `the action '${excerpt(action)}' ${why}; nothing was written. An offline client retries the call by itself; otherwise, try again later`,
   },
   CALL_INVALID: {
     status: 409,

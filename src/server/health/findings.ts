@@ -252,16 +252,20 @@ function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Findin
   const [first] = named
   if (first === undefined) return undefined
   const names = [...new Set(named.map(({ client }) => client || 'a client without a name'))]
-  const remedy =
-    first.why === 'deleted' || first.why === 'missing'
-      ? 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
-      : first.code === 'SKERRY_FIELD_RETIRED'
-        ? 'Have the user update the app, repeat the edit, and discard the write.'
-        : 'If a permission, filter or schema refuses them, fix it, and they are sent again automatically. Otherwise the user must retry or discard them.'
   return {
     ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
     says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${refusalWords(first)} at ${first.path}.`,
-    advice: `They are on these clients only. ${remedy} If a device won’t come back, dismiss its report at the node that has it.`,
+    advice: `They are on these clients only. ${remedyFor(first)} If a device won’t come back, dismiss its report at the node that has it.`,
     command: 'skerry refused',
   }
+}
+
+function remedyFor({ why, code }: ServerFacts['refusedWrites']['named'][number]): string {
+  if (why === 'deleted' || why === 'missing')
+    return 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
+  if (code === 'SKERRY_FIELD_RETIRED')
+    return 'Have the user update the app, repeat the edit, and discard the write.'
+  if (code === 'SKERRY_ACTION_FAILED')
+    return 'They are sent again automatically, and run once the action works. Users should neither repeat nor discard them.'
+  return 'If a permission, filter or schema refuses them, fix it, and they are sent again automatically. Otherwise the user must retry or discard them.'
 }

@@ -233,6 +233,34 @@ test('a creation and a patch that share the error of a call are not sent as one 
   )
 })
 
+test('a node without a logger warns of the cause of a failed action, and its caller is not told', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const run = () => Promise.reject(new TypeError('a bug'))
+  const { bob } = await cinema({ actions: { 'book/*': { run } } })
+  await expect(runAction(bob, 'book/*', book, { seat: 'a' })).rejects.toThrow(
+    /^(?!.*a bug).*has failed/,
+  )
+  expect(warn).toHaveBeenCalledWith(
+    expect.stringMatching(/^an action failed at "book\/\*": TypeError: a bug\n +at /),
+    { code: 'SKERRY_WARNING' },
+  )
+})
+
+test('neither the user nor the operator is told to repeat a failed call that the device retries', async () => {
+  const run = () => Promise.reject(new Error('a bug'))
+  const logger = pino({ level: 'silent' })
+  const { node, ada } = await cinema({ actions: { 'book/*': { run } }, logger })
+  await expect(runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })).rejects.toThrow(
+    'An offline client retries the call by itself',
+  )
+  await expect
+    .poll(
+      () => node.status().fleet[0]!.findings!.find(({ kind }) => kind === 'refused-writes')?.advice,
+    )
+    .toContain('neither repeat nor discard')
+})
+
 test.each(['fixed', 'dismissed'])(
   'writes that build on a failing call wait until it is %s',
   async (end) => {
