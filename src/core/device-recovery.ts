@@ -17,7 +17,10 @@ export interface CopyChange {
   readonly path: string
   readonly user: string
   readonly why?: string | undefined
-  /** For a conflict, also an overwritten one: the start of each value as JSON text, or null without an entry. */
+  /**
+   * The start of each value as JSON text, or null without an entry. For a conflict, also an overwritten one, and on a
+   * node with actions for a copy that only `--trust` takes.
+   */
   readonly values?:
     | {
         readonly node: string | null

@@ -142,6 +142,6 @@ function adviceOnActions({ counts, changes }: DeviceRecoveryReport): (string | f
     users.size > 0 &&
       `Entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
     counts.added + counts.changed + counts.deleted > 0 &&
-      'Recovered entries pass no action. If users have called actions since the loss, check that nothing was booked or numbered twice.',
+      'Recovered entries pass no action. If an action or a job of the app has run since the loss, check that nothing was booked or numbered twice.',
   ]
 }

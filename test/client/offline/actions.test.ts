@@ -450,6 +450,18 @@ test('after a loss, the copy of a call needs --trust like its effects, and runs 
   expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
 })
 
+test('a dry run shows the values that the operator is asked to trust', async () => {
+  const node = await LoneNode.open(await optionsOf())
+  await node.state.set('stock/tickets', { left: 10 })
+  const device = tablet({ keep, token: tokenOf('ada') })
+  await runAction(await device.visit(node), 'book/*', book, { seat: 'a' })
+  await device.visit(node)
+  await node.startEmpty()
+  await device.visit(node)
+  const values = /^skipped\tseats\/a\t.*\n\tnode: no entry\n\tdevice: \{"by":"ada"\}$/m
+  expect(await node.recover('--dry-run')).toMatchObject(said(0, values))
+})
+
 test('a call that fails while its action is paused for a recovery is judged afterwards', async () => {
   let isPaused = false
   const pausable: typeof book = {

@@ -76,6 +76,8 @@ interface Needed extends Lack {
   readonly entry?: Entry | undefined
   /** The reason why the copy can't be written. */
   readonly obstacle?: string | undefined
+  /** True if the copy may be an effect of an action, so that the operator must judge it by its data. */
+  readonly needsTrust?: boolean | undefined
   /** The data that a write filter would store in place of the copy. */
   readonly filtered?: string | undefined
 }
@@ -166,7 +168,9 @@ export class Offer {
     const conflict = filtered
       ? [lack.conflict ?? [], REFILTERED].flat().join(', and ')
       : lack.conflict
-    return { ...lack, copy, entry, obstacle, conflict, filtered }
+    const hasActions = state.parts.rules.actions.all.length > 0
+    const needsTrust = hasActions && !!obstacle && (obstacle === refusal || obstacle === CALL)
+    return { ...lack, copy, entry, obstacle, needsTrust, conflict, filtered }
   }
 
   /**
@@ -219,7 +223,7 @@ export class Offer {
 
   /** Returns true if the copy is to be written now. */
   #decide(needed: Needed): boolean {
-    const { copy, conflict, obstacle } = needed
+    const { copy, entry, conflict, obstacle, needsTrust } = needed
     const { drop, dismiss, overwrite, trustedBy, deferRaw, dryRun = true } = this.#decision ?? {}
     const mayOverwrite = overwrite && needed.overwrite !== 'keep' && (!needed.filtered || trustedBy)
     const listing = this.#parts.listed.get(copy)
@@ -230,7 +234,7 @@ export class Offer {
     if (drop || isDismissed) {
       this.#list('dropped', needed)
       if (!dryRun) this.#answers.set(copy, 'reread')
-    } else if (obstacle) this.#list('skipped', { copy, obstacle })
+    } else if (obstacle) this.#list('skipped', { copy, entry, obstacle, needsTrust })
     else if (conflict && !mayOverwrite) this.#list('conflict', needed)
     else if (dismiss) this.#list('skipped', { copy, obstacle: RECOVERABLE })
     else if (dryRun) this.#listWritten(needed)
@@ -300,9 +304,10 @@ export class Offer {
 
   #list(
     outcome: CopyChange['outcome'],
-    { copy, entry, conflict, obstacle, filtered }: Needed,
+    { copy, entry, conflict, obstacle, needsTrust, filtered }: Needed,
   ): void {
-    const values = conflict
+    const showsValues = conflict !== undefined || needsTrust
+    const values = showsValues
       ? {
           node: shown(entry?.data),
           device: shown(copy.data),
