@@ -37,9 +37,13 @@ function App() {
       </header>
       {refused.map(({ write, error }) => {
         const { label, name } = write.data as { label?: string; name?: string }
+        // The client retries such a call by itself, so the clerk must not repeat it.
+        const isWaiting = error.code === 'SKERRY_ACTION_FAILED'
         return (
           <div role="alert" key={write.path}>
-            Refused: {label ?? name}: {error.message}
+            {isWaiting
+              ? `Waiting: ${label}: this will be sent again`
+              : `Refused: ${label ?? name}: ${error.message}`}
             <Form button="Discard" send={() => client.sync.dismiss(write.path)} />
           </div>
         )
@@ -107,7 +111,7 @@ function Company({ company }: { company: string }) {
         send={(values) => {
           const item = items.find(({ id }) => id === values.item)
           const customer = customers.find(({ id }) => id === values.customer)
-          const label = labelOf(values, item, customer)
+          const label = `Book ${labelOf(values, item, customer)}`
           return call('book', book, { ...values, id: crypto.randomUUID(), label })
         }}
       />
@@ -121,9 +125,17 @@ function Company({ company }: { company: string }) {
                 {bill && `, invoice ${bill.pending ? 'to come' : bill.data.number}`}
               </span>
               {!bill && (
-                <Form button="Invoice" send={() => call('invoice', invoice, { id, label })} />
+                <Form
+                  button="Invoice"
+                  send={() => call('invoice', invoice, { id, label: `Invoice ${label}` })}
+                />
               )}
-              {!bill && <Form button="Cancel" send={() => call('cancel', cancel, { id, label })} />}
+              {!bill && (
+                <Form
+                  button="Cancel"
+                  send={() => call('cancel', cancel, { id, label: `Cancel ${label}` })}
+                />
+              )}
             </li>
           )
         })}
@@ -137,7 +149,7 @@ function Company({ company }: { company: string }) {
             </span>
             <Form
               button="Remove"
-              send={() => call('remove-customer', removeCustomer, { id, label: name })}
+              send={() => call('remove-customer', removeCustomer, { id, label: `Remove ${name}` })}
             />
           </li>
         ))}

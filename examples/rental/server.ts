@@ -10,6 +10,17 @@ import { Customer, Item, type Paths } from './schema.ts'
 const HOUR_MS = 3_600_000
 const CLERKS = { ada: 'north', bob: 'north', cleo: 'south' }
 
+// After a restore, nothing may be booked or numbered until the devices have returned their newer work.
+const isPaused = process.env.PAUSED === '1'
+const paused = { run: () => Promise.reject(new Error('paused for a recovery')) }
+
+const actions = {
+  'companies/*/calls/book/*': book,
+  'companies/*/calls/cancel/*': cancel,
+  'companies/*/calls/invoice/*': invoice,
+  'companies/*/calls/remove-customer/*': removeCustomer,
+}
+
 // Clerks change bookings and invoices only by calling actions.
 const clerk = [
   { verbs: ['read'], paths: ['companies/{team}/**'] },
@@ -47,12 +58,7 @@ const node = await createServer({
   data: 'rental/data',
   port: Number(process.env.PORT ?? 8800),
   index: { 'companies/*/bookings/*': ['item', 'customer'], 'companies/*/invoices/*': ['number'] },
-  actions: {
-    'companies/*/calls/book/*': book,
-    'companies/*/calls/cancel/*': cancel,
-    'companies/*/calls/invoice/*': invoice,
-    'companies/*/calls/remove-customer/*': removeCustomer,
-  },
+  actions: isPaused ? { 'companies/*/calls/*/*': paused } : actions,
   filters: defineFilters<Paths>()({
     'companies/*/customers/*': { schema: Customer },
     'companies/*/items/*': { schema: Item },
@@ -63,6 +69,7 @@ const state = typedState<Paths>(node.state)
 
 /** The nightly job. It checks each booking again in a transaction, since a clerk may have been faster. */
 async function invoiceEndedBookings() {
+  if (isPaused) return
   const today = new Date().toISOString().slice(0, 10)
   const where = { to: { lt: today }, isInvoiced: false }
   for (const { path, index } of await state.list('companies/*/bookings/*', { where })) {

@@ -16,10 +16,10 @@ shareChromium()
 const PATIENT = { timeout: 30_000 }
 const TSX = pathToFileURL(join(root, 'node_modules/tsx/dist/loader.mjs')).href
 
-async function start(cwd: string, PORT = '0') {
+async function start(cwd: string, PORT = '0', PAUSED = '') {
   const [, program = ''] = /^npx tsx (\S+)$/m.exec(read('docs/guides/business.md'))!
   const command = [process.execPath, '--import', TSX, join(root, program)]
-  const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT } })
+  const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT, PAUSED } })
   return { url: new URL(/Open (\S+)/.exec(output())![1]!), stop: () => kill('SIGINT'), output }
 }
 
@@ -70,6 +70,7 @@ async function rental() {
     signInAt,
     stop: node.stop,
     restart: () => start(dir, node.url.port),
+    restartPaused: () => start(dir, node.url.port, '1'),
     failures: () => browsers.flatMap(({ failures }) => failures),
   }
 }
@@ -193,14 +194,41 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   await ada.reload()
   await shows(ada, 'online, 0 unsent')
   await bob.goto(url.href)
-  await shows(bob, `${ofKai}: the booking was cancelled, or has an invoice`)
-  await shows(bob, 'Saw for Mia, 2090-02-01 to 2090-02-01: there is no such customer')
+  await shows(bob, `Refused: Invoice ${ofKai}: the booking was cancelled, or has an invoice`)
+  await shows(bob, 'Refused: Book Saw for Mia, 2090-02-01 to 2090-02-01: there is no such customer')
   for (const page of [ada, bob]) {
     await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice 1`])
     await lists(page, 'Customers', ['Kai: 5.00 invoiced'])
   }
   await bob.getByRole('button', { name: 'Sign out' }).click()
   await shows(bob, 'some changes exist only on this device')
+  expect(failures()).toEqual([])
+}, 240_000)
+
+test('a node that is paused for a recovery gives out no invoice number', async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const { ada, stop, restart, restartPaused, failures } = await rental()
+  const ended = 'Saw for Kai, 2020-01-01 to 2020-01-01'
+  const coming = 'Saw for Mia, 2090-01-01 to 2090-01-01'
+  await book(ada, 'Kai', '2020-01-01', '2020-01-01')
+  await shows(ada, ended)
+  await book(ada, 'Mia', '2090-01-01', '2090-01-01')
+  await shows(ada, coming)
+  await shows(ada, 'online, 0 unsent')
+
+  await stop()
+  const paused = await restartPaused()
+  await ada.reload()
+  await shows(ada, 'online, 0 unsent')
+  await press(ada, 'Bookings', 'Mia', 'Invoice')
+  await shows(ada, `Waiting: Invoice ${coming}`)
+  await lists(ada, 'Bookings', [`${coming}: 5.00, invoice to come`, `${ended}: 5.00`])
+
+  await paused.stop()
+  await restart()
+  await ada.reload()
+  await lists(ada, 'Bookings', [`${coming}: 5.00, invoice 2`, `${ended}: 5.00, invoice 1`])
   expect(failures()).toEqual([])
 }, 240_000)
 
