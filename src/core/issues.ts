@@ -15,15 +15,17 @@ export interface StandardIssue {
 export const MAX_ISSUES = 50
 const MAX_CHARACTERS = 200
 
+/** Returns the keys of an issue's path. A custom check may build that from the data, so it may be or contain `null`. */
+export function keysOf(path: StandardIssue['path']): PropertyKey[] {
+  return Array.from(path ?? [], (step) => (step && typeof step === 'object' ? step.key : step))
+}
+
 /** Converts issues to plain JSON within the limits. A path that is too long is left out, since a part names no field. */
 export function plainIssues(issues: readonly StandardIssue[]): SchemaIssue[] {
   return issues
     .slice(0, MAX_ISSUES)
-    .map(({ path = [], message }) => ({
-      path: Array.from(path, (step) => {
-        const key = typeof step === 'object' ? step.key : step
-        return typeof key === 'number' ? key : String(key)
-      }),
+    .map(({ path, message }) => ({
+      path: keysOf(path).map((key) => (typeof key === 'number' ? key : String(key))),
       message: String(message).slice(0, MAX_CHARACTERS),
     }))
     .filter(({ path }) => path.join().length <= MAX_CHARACTERS)

@@ -56,6 +56,18 @@ test.each([
     expect(issues).toContainEqual({ path, message: expect.any(String) as string })
 })
 
+test('a custom check that puts a null of the data into a path refuses the write like any other', async () => {
+  const schema = z.array(z.any()).superRefine((articles, context) => {
+    for (const article of articles)
+      context.addIssue({ code: 'custom', message: 'is unknown', path: [article as string] })
+  })
+  expect(await issuesOf(schema, ['lamp', null])).toEqual([
+    { path: ['lamp'], message: 'is unknown' },
+    { path: ['null'], message: 'is unknown' },
+  ])
+  expect(await issuesOf(schema, [null])).toEqual([{ path: ['null'], message: 'is unknown' }])
+})
+
 test('the message names only the first problem, and a batch has the issues of its refused write', async () => {
   const schema = {
     required: ['name'],

@@ -1,5 +1,5 @@
 import { messageOf } from '../../core/errors.ts'
-import type { StandardIssue } from '../../core/issues.ts'
+import { keysOf, type StandardIssue } from '../../core/issues.ts'
 import { fieldAt, stepTo, type Violation } from './violation.ts'
 
 interface Outcome {
@@ -48,8 +48,8 @@ export function standardViolationOf(value: unknown, schema: StandardSchema): Vio
     }
     const { issues } = outcome
     if (!issues) return undefined
-    const { message = 'no reason given', path = [] } = issues[0] ?? {}
-    const field = Array.from(path, (step) => (typeof step === 'object' ? step.key : step))
+    const { message = 'no reason given', path } = issues[0] ?? {}
+    const field = keysOf(path)
     const fault = `${fieldAt(field.map(stepTo).join(''))} is refused: ${message}`
     return { fault, field, issues: () => issues }
   } catch (error) {
