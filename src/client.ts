@@ -27,7 +27,7 @@ export type {
   Unfit,
 } from './client/status.ts'
 export type { ActionWrite, BatchWrite, TypedClient, TypedEntry } from './client/typed.ts'
-export type { PathTo, Strict, TypedReads } from './core/typed.ts'
+export type { Patch, PathTo, Strict, TypedReads } from './core/typed.ts'
 export type {
   Conditions,
   ConflictingWrite,
