@@ -19,7 +19,7 @@ test("a program's metric replaces a newer one of the node", async () => {
 test('a program can have its own metric under each name that 0.7.0 has left free', async () => {
   const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8')
   const released = read('c3c8d1a7/surface.json')
-  const { metrics } = await runningNode()
+  const { metrics } = await runningNode({ cluster: {}, events: { replicationFactor: 1 } })
   const added = metrics.getMetricsAsArray().filter(({ name }) => !released.includes(`"${name}"`))
   expect(added).not.toEqual([])
   for (const { name } of added) new Gauge({ name, help: 'Mine.', registers: [metrics] }).set(7)
