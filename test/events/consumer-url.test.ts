@@ -55,6 +55,15 @@ async function billing(options: Partial<CoordinatorOptions> = {}, more: Partial<
       for (const key of keys) books.bad.add(key)
       return keys
     },
+    /** Lets all saves of notes on other members fail, until the result is called. */
+    failSavesOfNotes: () => {
+      const progress = site.transport.progress!.bind(site.transport)
+      const spy = vi.spyOn(site.transport, 'progress').mockImplementation(async (peer, call) => {
+        if (call.name === notesName('billing') && call.add?.length) throw new Error('disk full')
+        return progress(peer, call)
+      })
+      return () => spy.mockRestore()
+    },
     notesOn: async (id: string) =>
       (await site.at(id).answerProgress({ name: notesName('billing'), listFrom: '' })).handled,
     findings: () =>
@@ -75,6 +84,56 @@ test('an outage makes no dead letter, honours Retry-After, and is a finding with
   books.outage = undefined
   await env.advance(20_000)
   expect([taken(), books.taken.length, findings()]).toEqual([keys, 1, []])
+})
+
+test('an outage at the last attempt makes no dead letter', async () => {
+  const { env, books, putBad, listed, taken } = await billing()
+  const keys = await putBad(1)
+  while (books.requests < 2) await env.advance(10)
+  books.outage = new ResponseError(503)
+  await env.advance(60_000)
+  expect(await listed()).toEqual([])
+  books.outage = undefined
+  books.bad.clear()
+  await env.advance(30_000)
+  expect(taken()).toEqual(keys)
+})
+
+test('an event counts as handled only once a majority has its dead letter', async () => {
+  const { site, env, putBad, listed, failSavesOfNotes } = await billing()
+  const handled = async () =>
+    (await site.at('a1').answerProgress({ name: 'billing', listFrom: '' })).handled
+  const repair = failSavesOfNotes()
+  const keys = await putBad(1)
+  await env.advance(10_000)
+  expect(await handled()).toEqual([])
+  repair()
+  await env.advance(30_000)
+  expect([await handled(), await listed()]).toEqual([keys, keys])
+})
+
+test('no member begins the run of a reset before a majority has saved it', async () => {
+  const { site, env, reset, taken, failSavesOfNotes } = await billing()
+  const keys = await site.put('a1', 2)
+  await env.advance(3_000)
+  const repair = failSavesOfNotes()
+  await expect(env.pass(reset('a1', 'start'))).rejects.toThrow('is blocked')
+  await env.advance(10_000)
+  expect(taken(1)).toEqual([])
+  repair()
+  await env.advance(10_000)
+  expect(taken(1)).toEqual(keys)
+})
+
+test('pruning leaves room for the dead letters of events that are not handled yet', async () => {
+  const { env, putBad, queue, listed } = await billing()
+  await putBad(1)
+  await env.advance(5_000)
+  await env.pass(queue().discard())
+  await env.advance(80_000)
+  const keys = await putBad(1)
+  await env.advance(5_000)
+  expect(await listed()).toEqual(keys)
 })
 
 test('a dead letter outlives the disk of any member, and is a finding until it is replayed', async () => {
