@@ -161,15 +161,21 @@ async function halfSent(url: string, body: string): Promise<Socket> {
   return socket
 }
 
-test('serve logs that it creates a new node in an empty data directory, but not after a restart', async () => {
-  const data = scratchDir()
-  const first = await serve('--data', data)
-  await first.command.logs('no data was found, so this starts as a new node')
-  await run(['set', 'a', '1', '--url', first.url])
-  first.command.kill('SIGTERM')
-  await first.command.ending()
-  const again = await serve('--data', data)
-  await again.command.logs('"serving"')
-  again.command.kill('SIGTERM')
-  expect((await again.command.ending()).stderr).not.toContain('starts as a new node')
-})
+test.each([
+  ['an entry', [], ['set', 'a', '1']],
+  ['an event', ['--replication-factor', '1'], ['events', 'put', '1']],
+])(
+  'serve logs that it creates a new node in an empty data directory, but not once it has %s',
+  async (_, flags, write) => {
+    const data = scratchDir()
+    const first = await serve('--data', data, ...flags)
+    await first.command.logs('no data was found, so this starts as a new node')
+    await run([...write, '--url', first.url])
+    first.command.kill('SIGTERM')
+    await first.command.ending()
+    const again = await serve('--data', data, ...flags)
+    await again.command.logs('"serving"')
+    again.command.kill('SIGTERM')
+    expect((await again.command.ending()).stderr).not.toContain('starts as a new node')
+  },
+)

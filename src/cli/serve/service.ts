@@ -58,7 +58,7 @@ async function listening(
 ): Promise<Server> {
   const server = await createStandalone(options)
   // An empty store may also mean that the disk is not mounted.
-  if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
+  if (server.store.durable && !hasData(server)) logger.info({ data }, NEW_NODE)
   try {
     if (repeatedNames.length > 0)
       server.use({
@@ -71,6 +71,10 @@ async function listening(
     await server.close()
     throw error
   }
+}
+
+function hasData(server: Server): boolean {
+  return server.store.seq > 0 || server.status().events?.log?.oldestMs !== undefined
 }
 
 export function nodeOptions(settings: Settings): ServerOptions {
