@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { nodeOptions } from '../../src/cli/serve/service.ts'
 import { resolveOptions } from '../../src/assembly/options.ts'
 import { createServer } from '../../src/index.ts'
+import { runAnswering } from '../cli/answering.ts'
 import { accept, receiver } from '../features/webhooks/receiver.ts'
 import { runningNode } from '../server/running.ts'
 import { skerry } from './consumer-pair.ts'
@@ -44,7 +45,7 @@ test('a lone node posts signed events without a worker, and the commands manage 
     `{"type":"events","data":{"consumer":"billing","run":1,${rest}`,
   ])
   expect((await events('reset other --from now')).stderr).toContain("runs no consumer 'other'")
-  expect((await events('forget billing')).stderr).toContain("the option 'consumers' has one")
+  expect((await events('forget billing')).stderr).toContain("Take it out of the option 'consumers'")
   expect(() => node.events.consume('billing', () => {})).toThrow("the option 'consumers' has one")
   const shown = JSON.stringify([node.status(), logged, await skerry(node, 'status')])
   expect(shown).not.toMatch(/private-key|whsec_|\[skerry/)
@@ -59,6 +60,22 @@ test('a lone node posts signed events without a worker, and the commands manage 
     const request = { method: 'POST', headers, body: JSON.stringify(body) }
     expect((await fetch(`${node.url}/_skerry/consumers`, request)).status).toBe(400)
   }
+})
+
+test('on a terminal, the commands that skip events or give up dead letters ask first', async () => {
+  const books = await receiver()
+  const { url, secretFile } = books.hook
+  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  const node = await runningNode({ logger, consumers: { billing: { url, secretFile } } })
+  const answering = (answer: string, line: string) =>
+    runAnswering(answer, ['events', ...line.split(' '), '--url', node.url])
+  for (const line of ['reset billing --from now', 'discard billing', 'forget other']) {
+    const { stdout, stderr } = await answering('n', line)
+    expect([stdout, stderr]).toEqual(['', expect.stringContaining('SKERRY_NOT_CONFIRMED')])
+    expect(await answering('y', line)).toMatchObject({ code: 0 })
+    expect(await answering('n', `${line} --yes`)).toMatchObject({ code: 0, stderr: '' })
+  }
+  expect((await answering('y', 'reset billing --from now')).stdout).toContain('as run 3')
 })
 
 test('the commands say so if a node keeps no events', async () => {

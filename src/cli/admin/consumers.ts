@@ -2,12 +2,14 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { consumerRows, type KnownConsumers } from '../../core/fleet/consumers.ts'
 import type { DeadLetter, Settlement } from '../../events/consumers/dead-letter-queue.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { count, print, printData } from '../output.ts'
 import { Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { table } from '../table.ts'
 
 interface Flags extends RemoteFlags {
   readonly json?: true
+  readonly yes?: true
 }
 
 const ROUTE = '/_skerry/consumers'
@@ -16,15 +18,18 @@ export function addConsumers(add: (usage: string, description: string) => Comman
   add('consumers', 'list the consumers on all members').action(list)
   add('reset <name>', 'let a consumer with a URL continue from another time')
     .requiredOption('--from <time>', 'start, now, an event key, or a time in the past')
+    .option(...YES_FLAG)
     .action(reset)
   add('dead-letters <name>', 'list the open dead letters of a consumer').action(deadLetters)
   add('replay <name> [key]', 'deliver one dead letter again, or all').action(
     (name: string, key: string | undefined, flags: Flags) => settle('replay', name, key, flags),
   )
-  add('discard <name> [key]', 'give up one dead letter, or all').action(
-    (name: string, key: string | undefined, flags: Flags) => settle('discard', name, key, flags),
-  )
-  add('forget <name>', 'delete the progress and dead letters of a stopped consumer').action(forget)
+  add('discard <name> [key]', 'give up one dead letter, or all')
+    .option(...YES_FLAG)
+    .action(discard)
+  add('forget <name>', 'delete the progress and dead letters of a stopped consumer')
+    .option(...YES_FLAG)
+    .action(forget)
 }
 
 async function list(flags: Flags): Promise<void> {
@@ -41,6 +46,10 @@ async function list(flags: Flags): Promise<void> {
 }
 
 async function reset(name: string, flags: Flags & { readonly from: string }): Promise<void> {
+  if (canAsk(flags))
+    await confirm(
+      `Let '${name}' send all events from ${flags.from} on, also those that it has sent, and skip earlier ones that wait?`,
+    )
   const text = await post(flags, { name, action: 'reset', from: flags.from })
   if (flags.json) return printData(text)
   const { run, from } = JSON.parse(text) as { run: number; from: string }
@@ -52,6 +61,11 @@ async function deadLetters(name: string, flags: Flags): Promise<void> {
   const text = await remoteOf(flags).text('GET', target, { unhurried: true })
   if (flags.json) return printData(text)
   await printLetters((JSON.parse(text) as { deadLetters: DeadLetter[] }).deadLetters)
+}
+
+async function discard(name: string, key: string | undefined, flags: Flags): Promise<void> {
+  if (key === undefined && canAsk(flags)) await confirm(`Give up all dead letters of '${name}'?`)
+  await settle('discard', name, key, flags)
 }
 
 async function settle(
@@ -73,6 +87,7 @@ async function settle(
 }
 
 async function forget(name: string, flags: Flags): Promise<void> {
+  if (canAsk(flags)) await confirm(`Delete the progress and the dead letters of '${name}'?`)
   const text = await post(flags, { name, action: 'forget' })
   if (flags.json) return printData(text)
   const { forgotten } = JSON.parse(text) as { forgotten: boolean }

@@ -282,6 +282,11 @@ export class Consumers {
 
   /** Deletes the notes last, since without them a consumer would begin its first run again. */
   async forget(name: string): Promise<boolean> {
+    if (this.#withUrl.has(name)) {
+      const why =
+        "it still runs. Take it out of the option 'consumers' first, or start it over by skerry events reset"
+      throw skerryError('OPTION_INVALID', 'name', name, why)
+    }
     this.#assertIdle(name)
     let hadProgress = await this.#forget(name, 'everywhere')
     for (const stored of await this.#storedNamesOf(name))
