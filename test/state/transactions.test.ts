@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest'
 import type { Reads } from '../../src/core/reads.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import type { ValueState, ValueWrite } from '../../src/state/values.ts'
+import type { LocalStore } from '../../src/store/local.ts'
 import { code, outcomeOf, scene } from './scene.ts'
 
 const DONE: ValueWrite[] = [{ op: 'set', path: 'done', data: true }]
@@ -21,7 +22,7 @@ const takeNumber = async (read: Reads, glob = 'invoices/*'): Promise<ValueWrite[
 }
 
 type Read = (read: Reads) => Promise<unknown>
-type Change = (values: ValueState) => Promise<unknown>
+type Change = (values: ValueState, store: LocalStore) => Promise<unknown>
 
 const get: Read = (read) => read.get('bookings/1')
 const list: Read = (read) => read.list('bookings/*', SAW)
@@ -35,6 +36,8 @@ const CHANGES: [string, Read, Change, runs: number][] = [
   ['an entry that stops matching', list, (v) => v.patch('bookings/1', { item: 'lift' }), 2],
   ['a delete', list, (v) => v.delete('bookings/1'), 2],
   ['a range delete', get, (v) => v.delete('bookings/*'), 2],
+  // A glob delete of the same caller holds back its later writes, so only another's can share their commit.
+  ["another caller's range delete", get, (_, store) => store.deleteAll('bookings/*', () => {}), 2],
   ['another entry', get, (v) => v.patch('bookings/2', { a: 1 }), 1],
   ['an entry that its conditions leave out', list, (v) => v.patch('bookings/2', { a: 1 }), 1],
   ['a range delete elsewhere', list, (v) => v.delete('a/*'), 1],
@@ -49,11 +52,11 @@ async function rental(...given: Parameters<typeof scene>) {
 }
 
 test.each(CHANGES)('a transaction meets %s', async (_, reading, change, expected) => {
-  const { values } = await rental()
+  const { values, store } = await rental()
   let runs = 0
   await values.transaction(async (read) => {
     await reading(read)
-    if (++runs === 1) await change(values)
+    if (++runs === 1) await change(values, store)
     return DONE
   })
   expect(runs).toBe(expected)
@@ -62,7 +65,7 @@ test.each(CHANGES)('a transaction meets %s', async (_, reading, change, expected
 test.each(CHANGES)(
   'in its own commit, a transaction meets %s',
   async (_, reading, change, expected) => {
-    const { values, engine } = await rental()
+    const { values, engine, store } = await rental()
     const [write, disk] = [engine.write.bind(engine), gate()]
     let runs = 0
     let changed: Promise<unknown> | undefined
@@ -75,7 +78,7 @@ test.each(CHANGES)(
       )
       void values.set('slow', 1)
       await new Promise(setImmediate)
-      changed = change(values)
+      changed = change(values, store)
       await new Promise(setImmediate)
       setImmediate(disk.open)
       return DONE

@@ -215,6 +215,19 @@ test("the undo of a refused call leaves a colleague's work alone, and a patch of
   expect(refusedOf(back)).toEqual([])
 })
 
+test("a delete by glob after a refused call leaves a colleague's work alone", async () => {
+  const { node, bob } = await cinema()
+  const boss = tablet({ keep, token: tokenOf('boss') })
+  await boss.visit(node)
+  const client = await boss.start()
+  await runAction(client, 'book/*', book, { seat: 'a' })
+  await runAction(bob, 'book/*', book, { seat: 'a' })
+  await client.delete('seats/*')
+  const back = await boss.visit(node)
+  expect(refusedOf(back)).toEqual(['book: a is taken', 'seats: a is taken'])
+  expect((await node.state.get('seats/a'))!.data).toEqual({ by: 'bob' })
+})
+
 test('a creation and a patch that share the error of a call are not sent as one write without it', async () => {
   const run = () => [{ op: 'delete', path: 'seats/a' }] as const
   const { node } = await cinema({ actions: { 'book/*': { run, schema: { type: 'string' } } } })
