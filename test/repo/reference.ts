@@ -107,22 +107,36 @@ export function routesPage(): string {
     code(openapiPath(route)),
     summary,
     (query ?? []).map(code).join(', '),
-    [...new Set([...Object.keys(answers).map(Number), ...(errors ?? [])])].join(', '),
+    ownStatuses(route, [...Object.keys(answers).map(Number), ...(errors ?? [])]).join(', '),
   ])
   return markdownTable(['Route', 'Does', 'Query', 'Status'], rows)
+}
+
+/** Leaves out the statuses of a slow, large or unreadable body, which the page names once. */
+function ownStatuses(route: string, statuses: number[]): number[] {
+  const ofBody = /^(POST|PATCH) /.test(route) ? [408, 413, 415] : []
+  return [...new Set(statuses)].filter((status) => !ofBody.includes(status))
 }
 
 export async function commandsPage(): Promise<string> {
   const program = new Command('skerry')
   await addCommands(program, '', undefined)
   const commands = commandsBelow(program)
-  const list = commands.map((command) => [
-    code(`${nameOf(command)} ${command.usage().replace('[options]', '').trim()}`.trim()),
-    escaped(command.description()),
-  ])
   const rows = flagRows(commands.filter((command) => command.name() !== 'serve'))
-  const flagTable = markdownTable(['Flag', 'Of', 'Meaning'], rows)
-  return [markdownTable(['Command', 'Does'], list), '## Flags\n', flagTable].join('\n')
+  const list = commands.map((command) => commandItem(command, rows))
+  const names = commands.map(nameOf)
+  const shared = rows.filter(([, users = '']) => !names.includes(users))
+  const table = markdownTable(['Flag', 'Of', 'Meaning'], shared)
+  return ['## All commands\n', list.join(''), '## Flags of several commands\n', table].join('\n')
+}
+
+/** Makes a list item of a command, with the flags that only it takes. */
+function commandItem(command: Command, rows: string[][]): string {
+  const name = nameOf(command)
+  const usage = `${name} ${command.usage().replace('[options]', '').trim()}`.trim()
+  const own = rows.filter(([, users]) => users === name)
+  const items = own.map(([flag = '', , meaning = '']) => `  - ${flag}: ${meaning}\n`)
+  return `- **${code(usage)}**: ${escaped(command.description())}\n${items.join('')}`
 }
 
 /** Lists the commands that the help shows, with each group replaced by its members. */
