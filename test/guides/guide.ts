@@ -22,7 +22,7 @@ export const GUIDES = [
 /**
  * The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own.
  */
-export const FLEET_GUIDES = ['device-fleet', 'event-log', 'meters', 'own-project', 'workers'].map(
+export const FLEET_GUIDES = ['event-log', 'meters', 'own-project', 'workers'].map(
   (name) => `docs/guides/${name}.md`,
 )
 
