@@ -58,8 +58,8 @@ export const serverErrors = {
     status: 401,
     message: (lacksList: boolean) =>
       lacksList
-        ? "this node has not received its users from its leader yet; 'skerry status' says why"
-        : 'the name or the password is wrong, or that user may not sign in at this node',
+        ? "this node has yet to get its users from its leader; 'skerry status' says why"
+        : 'the name or the password is wrong, or that user does not sign in at this node',
   },
   SIGN_IN_DELAYED: {
     status: 429,

@@ -69,7 +69,9 @@ test.each([
 
     expect((await attach(node, 'cal', path, file.$file)).code).not.toBe(0)
     expect(await outcome(office, path, file, 'boss')).toBe('FILE_NOT_HERE')
-    expect((await attach(office, 'boss', path, 'f00')).stderr).toContain('no such file')
+    expect((await attach(office, 'boss', path, 'f00')).stderr).toContain(
+      'does not refer to this file',
+    )
     expect(await attach(office, 'boss', path, file.$file)).toMatchObject({ code: 0 })
     await arrives(node, path, file, 'boss')
     await named(office).toEqual([])

@@ -176,7 +176,7 @@ test('a backup holds neither hashes nor keys, so a restore brings nobody back', 
   await shop.close()
   await restoreBackup(backup, data)
   const restored = await runningNode({ ...options, data })
-  expect(await (await trySignIn(restored, 'ada')).text()).toContain('has not received its users')
+  expect(await (await trySignIn(restored, 'ada')).text()).toContain('has yet to get its users')
   line.heal()
   await expect.poll(() => admitted(restored, ['ada'])).toEqual(['ada'])
   expect(await statusWith(restored, token)).toBe(401)

@@ -69,40 +69,42 @@ async function started() {
 test('tokens in the shapes of Keycloak, Auth0, Entra, Cognito and Clerk open only their team', async () => {
   const { office, issue } = await started()
   for (const claims of [
-    { groups: ['/teams/blue', '/teams/red/editors'] },
-    { organization: ['red'] },
-    { organization: { red: { id: 'blue' } } },
-    { realm_access: { roles: ['offline_access', 'editor-red'] } },
-    { org_id: 'red', 'https://board.example/roles': ['Editor'] },
-    { roles: ['Task.Write'], tid: 'blue' },
+    { groups: ['/teams/support', '/teams/design/editors'] },
+    { organization: ['design'] },
+    { organization: { design: { id: 'support' } } },
+    { realm_access: { roles: ['offline_access', 'editor-design'] } },
+    { org_id: 'design', 'https://board.example/roles': ['Editor'] },
+    { roles: ['Task.Write'], tid: 'support' },
     { groups: ['GROUP-ID'] },
-    { 'cognito:groups': ['red'] },
-    { v: 2, sts: 'active', o: { id: 'red', slg: 'blue', rol: 'admin' } },
+    { 'cognito:groups': ['design'] },
+    { v: 2, sts: 'active', o: { id: 'design', slg: 'support', rol: 'admin' } },
   ]) {
     const token = await issue(claims)
-    const statuses = ['red', 'blue'].map((team) => statusWith(office, token, `teams/${team}/*`))
+    const statuses = ['design', 'support'].map((team) =>
+      statusWith(office, token, `teams/${team}/*`),
+    )
     expect(await Promise.all(statuses), JSON.stringify(claims)).toEqual([200, 403])
   }
-  const pending = await issue({ v: 2, sts: 'pending', o: { id: 'red', rol: 'admin' } })
-  expect(await statusWith(office, pending, 'teams/red/*')).toBe(403)
+  const pending = await issue({ v: 2, sts: 'pending', o: { id: 'design', rol: 'admin' } })
+  expect(await statusWith(office, pending, 'teams/design/*')).toBe(403)
   for (const token of [
-    await issue({ organization: ['red'] }, 'urn:another-app'),
-    await issue({ organization: ['red'], _claim_names: { groups: 'src1' } }),
+    await issue({ organization: ['design'] }, 'urn:another-app'),
+    await issue({ organization: ['design'], _claim_names: { groups: 'src1' } }),
   ])
-    expect(await statusWith(office, token, 'teams/red/*')).toBe(401)
+    expect(await statusWith(office, token, 'teams/design/*')).toBe(401)
 })
 
 test('a change of teams at the provider reaches a device with refreshUser()', async () => {
   const { office, issue } = await started()
-  for (const team of ['red', 'blue']) await office.state.set(`teams/${team}/note`, team)
-  let token = await issue({ organization: ['red'] })
+  for (const team of ['design', 'support']) await office.state.set(`teams/${team}/note`, team)
+  let token = await issue({ organization: ['design'] })
   const client = connected(office.url, { token: () => token, offline: true, keep: ['teams/*/*'] })
   const shown = async () => [
     client.sync.state.roles,
     (await client.list('teams/*/*', { readable: true })).map(({ data }) => data),
   ]
-  await expect.poll(shown).toEqual([['editor:red'], ['red']])
-  token = await issue({ organization: ['blue'] })
+  await expect.poll(shown).toEqual([['editor:design'], ['design']])
+  token = await issue({ organization: ['support'] })
   await client.refreshUser()
-  await expect.poll(shown).toEqual([['editor:blue'], ['blue']])
+  await expect.poll(shown).toEqual([['editor:support'], ['support']])
 })
