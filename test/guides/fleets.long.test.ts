@@ -21,6 +21,19 @@ describe('on PostgreSQL', () => {
   )
 })
 
+/** Evaluates to all that a page has in IndexedDB. */
+const STORED_TEXT = `(async () => {
+  const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+  const rows = []
+  for (const { name } of await indexedDB.databases()) {
+    const database = await result(indexedDB.open(name))
+    for (const store of database.objectStoreNames)
+      rows.push(await result(database.transaction(store).objectStore(store).getAll()))
+    database.close()
+  }
+  return JSON.stringify(rows, (_, value) => (typeof value === 'bigint' ? String(value) : value))
+})()`
+
 test(`${OWN_PROJECT} does what it says`, TIMEOUT, async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
@@ -41,6 +54,10 @@ test(`${OWN_PROJECT} does what it says`, TIMEOUT, async (context) => {
     const waiting = 'Poster: todo Start,Logo: todo Start'
     await expect.poll(() => shown('listitem')).toEqual([waiting, waiting])
     await expect.poll(() => shown('status')).toEqual(['online, 0 unsent', 'online, 0 unsent'])
+    // A device saves the entries of others a moment after it shows them.
+    for (const page of pages)
+      for (const title of titles)
+        await expect.poll(() => page.evaluate(STORED_TEXT)).toContain(title)
 
     await run('kill -INT $!; wait')
     for (const [index, page] of pages.entries()) {
