@@ -57,7 +57,7 @@ export class Consumers {
 
   constructor(host: ConsumerHost) {
     this.#host = host
-    const isInUse = (stored: string) => this.#runs(stored) || this.#forgetting.has(stored)
+    const isInUse = (stored: string) => this.#isRunning(stored) || this.#forgetting.has(stored)
     const [isShared, merge] = [this.#isShared.bind(this), this.#merge.bind(this)]
     this.stopped = new StoppedConsumers({ ...host, isShared, merge }, isInUse)
     this.#copies = new ProgressCopies({
@@ -77,7 +77,7 @@ export class Consumers {
       throw skerryError('OPTION_INVALID', 'batchSize', batchSize, `give 1 to ${MAX_BATCH_SIZE}`)
     }
     const handle = (events: readonly ClaimedText[]) => handler(events.map(parsed))
-    // A program's own option of this name must not count.
+    // `isOutage` is internal, and a program may pass a setting of its own under that name.
     const given = { ...options, batchSize, isOutage: undefined }
     if (!options.keepDeadLetters) return this.#beginRun(name, FIRST_RUN, handle, given)
     const notes = this.#openNotes(name, options.worker !== undefined)
@@ -268,7 +268,7 @@ export class Consumers {
     return run === undefined ? this.#queues.get(name) : undefined
   }
 
-  #runs(stored: string): boolean {
+  #isRunning(stored: string): boolean {
     return this.#running.has(stored) || this.#withUrl.has(parseName(stored).name)
   }
 

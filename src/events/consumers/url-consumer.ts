@@ -40,8 +40,8 @@ export interface UrlHost extends ConsumerHost {
 const BATCH_SIZE = 100
 const DEAD_LETTER_ON = [413, 422]
 const MAX_ATTEMPTS = 3
-/** The polls of events between two looks for a reset. */
-const POLLS_PER_LOOK = 2
+/** The number of polls for events between two checks for a reset. */
+const POLLS_PER_CHECK = 2
 const POLL_MS = 1_000
 const FORGET_MS = 60_000
 
@@ -83,8 +83,8 @@ export class UrlConsumer {
     // The period is random, since members that delete the same progress at once refuse each other.
     const forgetMs = FORGET_MS * (0.5 + host.env.random())
     this.#forgetting = new PeriodicTask(host.env, forgetMs, () => this.#forgetEarlierRuns())
-    const periodMs = POLLS_PER_LOOK * (options.pollMs ?? POLL_MS)
-    this.#task = new PeriodicTask(host.env, periodMs, () => this.#look())
+    const periodMs = POLLS_PER_CHECK * (options.pollMs ?? POLL_MS)
+    this.#task = new PeriodicTask(host.env, periodMs, () => this.#followCurrentRun())
     void this.#task.wake()
   }
 
@@ -128,7 +128,7 @@ export class UrlConsumer {
     void this.#forgetting.stop()
   }
 
-  async #look(): Promise<void> {
+  async #followCurrentRun(): Promise<void> {
     try {
       // Asks a majority first, so that a member that was away never takes up an earlier run.
       const run = await this.#host.notes.currentRun()

@@ -175,7 +175,7 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
   return findings
 }
 
-/** Members of a shared consumer count the same dead letters, so the first speaks for all. One that runs it knows best. */
+/** All members count the same dead letters of a shared consumer, so only one is reported, a running one if possible. */
 function deadLetterFindings(status: CoordinatorStatus): Finding[] {
   const { consumers = [], peerConsumers = [], stoppedConsumers = [] } = status
   const running = [...consumers, ...peerConsumers]

@@ -1,4 +1,5 @@
 import type { Ajv, ErrorObject, Options } from 'ajv'
+import { namesIn } from '../../core/copy.ts'
 import { MAX_ISSUES, type SchemaIssue } from '../../core/issues.ts'
 import { isObject } from '../../core/value.ts'
 
@@ -116,8 +117,7 @@ export function issueOf(error: ErrorObject, value: unknown): SchemaIssue {
 function pathAt(pointer: string, value: unknown): (string | number)[] {
   const path: (string | number)[] = []
   let outer = value
-  for (const step of pointer.split('/').slice(1)) {
-    const name = step.replaceAll('~1', '/').replaceAll('~0', '~')
+  for (const name of namesIn(pointer)) {
     path.push(Array.isArray(outer) ? Number(name) : name)
     outer = isObject(outer) ? outer[name] : undefined
   }

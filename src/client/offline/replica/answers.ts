@@ -52,7 +52,7 @@ export class Answers {
         before.versions.filter(({ path }) => !paths.has(path)),
         changed.flatMap((path) => this.#overlay.get(path) ?? []).filter(accepts),
       )
-      // The entries behind the end of a full list were not looked at.
+      // A full list left out the entries after its old end. They matter if fewer than `limit` now sort up to that end.
       const end = selector.query.limit - 1
       const mayMoveUp =
         before.versions[end] &&
