@@ -10,10 +10,6 @@ import { Customer, Item, type Paths } from './schema.ts'
 const HOUR_MS = 3_600_000
 const CLERKS = { ada: 'north', bob: 'north', cleo: 'south' }
 
-// After a restore, nothing may be booked or numbered until the devices have returned their newer work.
-const isPaused = process.env.PAUSED === '1'
-const paused = { run: () => Promise.reject(new Error('paused for a recovery')) }
-
 const actions = {
   'companies/*/calls/book/*': book,
   'companies/*/calls/cancel/*': cancel,
@@ -58,7 +54,7 @@ const node = await createServer({
   data: 'rental/data',
   port: Number(process.env.PORT ?? 8800),
   index: { 'companies/*/bookings/*': ['item', 'customer'], 'companies/*/invoices/*': ['number'] },
-  actions: isPaused ? { 'companies/*/calls/*/*': paused } : actions,
+  actions,
   filters: defineFilters<Paths>()({
     'companies/*/customers/*': { schema: Customer },
     'companies/*/items/*': { schema: Item },
@@ -69,7 +65,6 @@ const state = typedState<Paths>(node.state)
 
 /** The nightly job. It checks each booking again in a transaction, since a clerk may have been faster. */
 async function invoiceEndedBookings() {
-  if (isPaused) return
   const today = new Date().toISOString().slice(0, 10)
   const where = { to: { lt: today }, isInvoiced: false }
   for (const { path, index } of await state.list('companies/*/bookings/*', { where })) {
@@ -79,8 +74,10 @@ async function invoiceEndedBookings() {
 }
 
 // Running each hour also covers a night in which the node was down, and bookings that arrive late.
-await invoiceEndedBookings()
-setInterval(() => void invoiceEndedBookings().catch(console.error), HOUR_MS).unref()
+// After a restore, transactions fail until the operator resumes them, and the node must start all the same.
+const runJob = () => invoiceEndedBookings().catch(console.error)
+await runJob()
+setInterval(() => void runJob(), HOUR_MS).unref()
 
 await node.listen()
 process.once('SIGINT', () => void node.close())

@@ -10,6 +10,7 @@ import { PRIVATE_DIRECTORY } from '../core/mode.ts'
 import { machineEnv } from '../server/machine/env.ts'
 import { Restores } from '../server/devices/recovery/restores.ts'
 import { markUnseen } from '../server/devices/records.ts'
+import { pauseAfterRestore } from '../state/action-pause.ts'
 import { BUILDING, commitMove, finishMove } from '../store/sqlite/building.ts'
 import { FolderVolume } from '../store/folder-volume.ts'
 import { FILES } from '../store/volume.ts'
@@ -180,6 +181,7 @@ async function restoreRecords(
       markRestored(store, Date.parse(manifest.taken)),
     )
     await markUnseen(store)
+    await pauseAfterRestore(store, machineEnv)
     const hasAccounts = (await store.notes(`${RECORD.accounts}user/`)).length > 0
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()

@@ -44,4 +44,6 @@ export interface DeviceRecoveryReport {
   readonly unseen?: UnseenDevices | undefined
   /** Set if the node has actions. Recovered entries bypass them. */
   readonly hasActions?: true
+  /** Set while its actions and transactions wait for `skerry recover --resume`. */
+  readonly awaitsResume?: true
 }

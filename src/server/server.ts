@@ -16,6 +16,7 @@ import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import { Sync } from '../sync/sync.ts'
 import { Devices } from './devices/devices.ts'
+import { noticedPause } from './devices/recovery/paused-actions.ts'
 import { originForm, outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
@@ -48,7 +49,7 @@ import { mount } from './mount.ts'
 import { Links } from './links/links.ts'
 import { LinkPacer } from './links/pacer.ts'
 import { isAlone, standingOf } from './links/standing.ts'
-import { type Logger, silent } from './log.ts'
+import { type Logger, silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
 import { diagnoseRepeatedNames } from './access/repeated-names.ts'
@@ -303,6 +304,8 @@ export class Server {
     // The first greeting needs the earlier starts.
     if (this.store.durable) await this.#devices.recovery.refresh()
     if (this.#closed) return
+    if (noticedPause(this.#text.parts))
+      warnOperator(this.#logger, {}, 'actions and transactions are paused; see skerry status')
     const { host, port } = this.#options
     try {
       await this.app.listen({ host, port })

@@ -6,6 +6,7 @@ import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import { Quota } from '../state/quota.ts'
+import { ActionPause } from '../state/action-pause.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict } from '../sync/options.ts'
 import { warningOnce } from '../core/strictness.ts'
@@ -42,6 +43,7 @@ export function stateOn(
     quota: options.quota && new Quota(options.quota, env, (writer) => isNode(writer as Principal)),
     filters,
     actions: options.actions,
+    pause: new ActionPause(store, env, options.pauseActions),
     actionFailed: ({ path, error }) => logFailedAction(options.logger, path, error),
     history: options.askedHistory,
     merge: options.merge,

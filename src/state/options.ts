@@ -11,6 +11,7 @@ import type { Filters } from './rules/filters.ts'
 import type { HookFailure } from './hooks.ts'
 import type { SecondaryIndexes } from './indexes.ts'
 import type { Quota } from './quota.ts'
+import type { ActionPause } from './action-pause.ts'
 
 export interface StateOptions {
   readonly store: EntryStore & HistoryStore & Partial<Pick<Store, 'notes' | 'saveNotes' | 'newest'>>
@@ -34,6 +35,8 @@ export interface StateOptions {
   readonly filters?: Filters
   /** Actions by the glob of their calls. Default none. */
   readonly actions?: Actions | undefined
+  /** Refuses actions and transactions during a recovery. Default: they always run. */
+  readonly pause?: ActionPause | undefined
   /** Called for each call of an action that fails, but not for one that is refused. */
   readonly actionFailed?: ((failure: Omit<HookFailure, 'hook'>) => void) | undefined
   /** Paths and globs where a patch is refused if the entry is too large to merge. Default none. */

@@ -57,7 +57,7 @@ import { ValueReads } from './reads/value-reads.ts'
 
 const DEFAULT_MAX_DATA_CHARACTERS = 10 * 1024 * 1024
 
-export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {
+export interface StateParts extends Pick<StateOptions, 'store' | 'env' | 'pause'> {
   readonly rules: Rules
   readonly doubt: Doubt
   readonly versions: Versions
@@ -132,8 +132,8 @@ export class State extends Queries {
     super(store, rules, search)
     this.#rules = rules
     const uniqueness = options.indexes?.uniqueness
-    const { quota } = options
-    const parts = { store, env, uniqueness, rules, quota, versions: new Versions(env.hash) }
+    const { quota, pause } = options
+    const parts = { store, env, uniqueness, rules, quota, pause, versions: new Versions(env.hash) }
     this.#evictAfterMs = options.evictAfterMs ?? new Map()
     const [{ merge }, evicted] = [options, [...this.#evictAfterMs.keys()]]
     const planning = {

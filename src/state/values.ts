@@ -250,6 +250,7 @@ export class ValueState {
    * @returns the result of each write, in order
    * @throws what `decide` and {@link ValueState.batch} throw
    * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts; SKERRY_TRANSACTIONS_UNAVAILABLE on Redis
+   * @throws SKERRY_ACTIONS_PAUSED after a restore, until `skerry recover --resume`
    * @example
    * await state.transaction(async (read) => {
    *   const [last] = await read.list<Invoice>('invoices/*', { orderBy: 'number', order: 'desc', limit: 1 })

@@ -163,6 +163,8 @@ const ADDED_BY_RESTORE = {
   linkedBeforeRestore: 'linked before restore/',
   /** The positions that the last restored backups include. */
   restores: 'restores',
+  /** The time of the restore, until an operator resumes actions and transactions. */
+  actionsPausedAt: 'actions paused',
 } as const
 
 export const SECRET_PREFIX = 'secret/'

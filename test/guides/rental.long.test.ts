@@ -1,6 +1,6 @@
 // Follows docs/guides/business.md.
 import { spawnSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Page } from 'playwright-core'
@@ -8,6 +8,7 @@ import { expect, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { scratchDir } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { read, root } from '../repo/sources.ts'
 import { background } from '../starters/project.ts'
 
@@ -16,10 +17,10 @@ shareChromium()
 const PATIENT = { timeout: 30_000 }
 const TSX = pathToFileURL(join(root, 'node_modules/tsx/dist/loader.mjs')).href
 
-async function start(cwd: string, PORT = '0', PAUSED = '') {
+async function start(cwd: string, PORT = '0') {
   const [, program = ''] = /^npx tsx (\S+)$/m.exec(read('docs/guides/business.md'))!
   const command = [process.execPath, '--import', TSX, join(root, program)]
-  const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT, PAUSED } })
+  const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT } })
   return { url: new URL(/Open (\S+)/.exec(output())![1]!), stop: () => kill('SIGINT'), output }
 }
 
@@ -70,7 +71,6 @@ async function rental() {
     signInAt,
     stop: node.stop,
     restart: () => start(dir, node.url.port),
-    restartPaused: () => start(dir, node.url.port, '1'),
     failures: () => browsers.flatMap(({ failures }) => failures),
   }
 }
@@ -205,10 +205,10 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   expect(failures()).toEqual([])
 }, 240_000)
 
-test('a node that is paused for a recovery gives out no invoice number', async (context) => {
+test('a restored node gives out no invoice number until its operator resumes', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, stop, restart, restartPaused, failures } = await rental()
+  const { ada, dir, signInAt, stop, restart, failures } = await rental()
   const ended = 'Saw for Kai, 2020-01-01 to 2020-01-01'
   const coming = 'Saw for Mia, 2090-01-01 to 2090-01-01'
   await book(ada, 'Kai', '2020-01-01', '2020-01-01')
@@ -218,16 +218,27 @@ test('a node that is paused for a recovery gives out no invoice number', async (
   await shows(ada, 'online, 0 unsent')
 
   await stop()
-  const paused = await restartPaused()
+  const data = join(dir, 'rental/data')
+  const backup = join(dir, 'backup')
+  await run(['backup', backup, '--data', data])
+  rmSync(data, { recursive: true })
+  await run(['restore', backup, '--data', data])
+  const tokenFile = join(dir, 'rental/tokens.json')
+  const everything = ['--admin', '--read', '**', '--write', '**', '--delete', '**']
+  const added = await run(['token', 'add', 'operator', ...everything, '--token-file', tokenFile])
+  const paused = await restart()
   await ada.reload()
-  await shows(ada, 'online, 0 unsent')
+  await signInAt(ada, 'ada')
   await press(ada, 'Bookings', 'Mia', 'Invoice')
-  await shows(ada, `Waiting: Invoice ${coming}`)
+  await shows(ada, 'online, 1 unsent')
   await lists(ada, 'Bookings', [`${coming}: 5.00, invoice to come`, `${ended}: 5.00`])
 
+  // Without a page, the job is first after the restart.
+  await ada.goto('about:blank')
+  const resume = ['recover', '--resume', '--url', paused.url.href]
+  expect(await run(resume, { SKERRY_TOKEN: added.stdout.trim() })).toMatchObject({ code: 0 })
   await paused.stop()
-  await restart()
-  await ada.reload()
+  await ada.goto((await restart()).url.href)
   await lists(ada, 'Bookings', [`${coming}: 5.00, invoice 2`, `${ended}: 5.00, invoice 1`])
   expect(failures()).toEqual([])
 }, 240_000)

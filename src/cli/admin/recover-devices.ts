@@ -129,6 +129,8 @@ function textOf(
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
     unseen !== undefined &&
       `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
+    report.awaitsResume &&
+      'Actions and transactions are paused. Once all devices are recovered, run: skerry recover --resume',
   ]
   return `${lines.filter(Boolean).join('\n')}\n`
 }

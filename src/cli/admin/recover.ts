@@ -14,6 +14,8 @@ interface RecoverFlags extends RemoteFlags, DeviceFlags {
   readonly devices?: true
   readonly done?: true
   readonly acceptLoss?: true
+  readonly resume?: true
+  readonly force?: true
 }
 
 export function addRecover(program: Command): void {
@@ -60,6 +62,16 @@ export function addRecover(program: Command): void {
     .option(...YES_FLAG)
     .addOption(done.conflicts(['from', 'dryRun']))
     .option('--accept-loss', 'with --done: accept that missing evicted entries are lost')
+    .addOption(
+      new Option('--resume', 'run actions and transactions again after a restore').conflicts([
+        'devices',
+        'from',
+        'done',
+        'dryRun',
+        'drop',
+      ]),
+    )
+    .option('--force', 'with --resume: do not wait for devices that may have lost entries')
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)
@@ -69,15 +81,18 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const { from, dryRun, drop, done, acceptLoss, json } = flags
   if (acceptLoss && !done)
     throw skerryError('OPTION_INVALID', '--accept-loss', true, 'it goes with --done')
+  if (flags.force && !flags.resume)
+    throw skerryError('OPTION_INVALID', '--force', true, 'it goes with --resume')
   if (flags.devices) return recoverFromDevices(flags, (fields) => post(flags, fields))
   for (const name of ['overwrite', 'dismiss', 'foreign', 'trust', 'wait'] as const)
     if (flags[name])
       throw skerryError('OPTION_INVALID', `--${name}`, flags[name], 'it goes with --devices')
+  if (flags.resume) return resumeActions(flags)
   if (done && drop) writeErr('--drop with --done is deprecated; use --accept-loss.\n')
   if (from === undefined && !done)
     throw skerryError(
       'REQUEST_INVALID',
-      'give --devices, --from NODE or --done; skerry status says which',
+      'give --devices, --from NODE, --done or --resume; skerry status says which',
     )
   const text = await post(flags, { from, dryRun, drop: drop ?? acceptLoss, done })
   if (done) {
@@ -99,6 +114,15 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const lines = json ? [text] : [...pathLines(report), summaryOf(report, dryRun), ...steps]
   writeOut(`${lines.join('\n')}\n`, json)
   if (steps.length > 0 && !dryRun) process.exitCode = 1
+}
+
+async function resumeActions(flags: RecoverFlags): Promise<void> {
+  const text = await post(flags, { resume: true, force: flags.force })
+  const { wasPaused } = JSON.parse(text) as { wasPaused: boolean }
+  const said = wasPaused
+    ? 'Actions and transactions run again. Connected devices send their waiting calls within two minutes.'
+    : 'Actions and transactions are not paused, so nothing has changed.'
+  writeOut(`${flags.json ? text : said}\n`, flags.json)
 }
 
 async function post(flags: RecoverFlags, fields: object): Promise<string> {

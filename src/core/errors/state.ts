@@ -170,6 +170,12 @@ export const stateErrors = {
     message: (action: string, why: string) =>
       `the action '${excerpt(action)}' ${why}; nothing was written. An offline client retries the call by itself; otherwise, try again later`,
   },
+  ACTIONS_PAUSED: {
+    // A device keeps the call pending, with its later writes in order.
+    status: 503,
+    message: () =>
+      'actions and transactions are paused while the node recovers lost entries; nothing was written. Try again once its operator has followed skerry status',
+  },
   CALL_INVALID: {
     status: 409,
     message: (path: string, why: string) => `'${excerpt(path)}' is the call of an action, ${why}`,

@@ -33,7 +33,7 @@ export const FINDINGS = {
   'jobs-waiting': row('waits for its registry before it starts jobs'),
   'cannot-merge': row('can’t pass counters and patches through its pivot peers'),
   'refused-writes': row('refuses writes that clients keep'),
-  actions: row('has actions that fail'),
+  actions: row('has actions that fail, or are paused'),
   keep: row('can’t keep devices up to date'),
   watches: row('has little or no memory left for watches'),
   quota: row('has delayed the writes of users at their quota'),

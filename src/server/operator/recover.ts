@@ -9,6 +9,7 @@ import type { DeviceRecovery } from '../devices/recovery/recovery.ts'
 import { bodyFields } from './body.ts'
 
 const DEVICE_FIELDS = ['devices', 'overwrite', 'dismiss', 'foreign', 'trust', 'except']
+const RESUME_FIELDS = ['resume', 'force']
 
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
 export function recoverRoute(app: FastifyInstance, links: Links, devices: DeviceRecovery): void {
@@ -16,12 +17,24 @@ export function recoverRoute(app: FastifyInstance, links: Links, devices: Device
     '/_skerry/recover',
     { config: { access: OPERATORS } },
     async ({ body, principal }) => {
-      const fields = bodyFields(body, ['from', 'dryRun', 'drop', 'done', ...DEVICE_FIELDS])
+      const fields = bodyFields(body, [
+        'from',
+        'dryRun',
+        'drop',
+        'done',
+        ...DEVICE_FIELDS,
+        ...RESUME_FIELDS,
+      ])
       const { from, dryRun = false, drop = false, done } = fields
       if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')
         throw skerryError('REQUEST_INVALID', "'dryRun' and 'drop' must be true or false")
       const verbs = dryRun ? (['read'] as const) : (['read', 'write', 'delete'] as const)
       const authorize = (key: string) => verbs.forEach((verb) => assertMay(principal, verb, key))
+      if (RESUME_FIELDS.some((name) => name in fields)) {
+        const force = forceIn(fields)
+        authorize(EVERYTHING)
+        return { wasPaused: await devices.resume(force) }
+      }
       if (DEVICE_FIELDS.some((name) => name in fields)) {
         authorize(EVERYTHING)
         return devices.recover({ ...deviceOptionsIn(fields), dryRun, drop, by: principal })
@@ -39,6 +52,12 @@ export function recoverRoute(app: FastifyInstance, links: Links, devices: Device
       return links.recovery.recover({ from, dryRun, drop, authorize, by: principal })
     },
   )
+}
+
+function forceIn({ resume, force = false, ...others }: Record<string, unknown>): boolean {
+  if (resume !== true || typeof force !== 'boolean' || Object.keys(others).length > 0)
+    throw skerryError('REQUEST_INVALID', "'resume' must be true, and goes only with 'force'")
+  return force
 }
 
 function deviceOptionsIn(fields: Record<string, unknown>) {

@@ -205,6 +205,11 @@ const data = group('Data', {
     text: '[Actions](guides/actions.md) by the glob of their calls.',
     unset: 'none',
   },
+  pauseActions: {
+    kind: value<boolean>('true or false', (given) => typeof given === 'boolean'),
+    text: 'Refuse actions and transactions [during a recovery](operate/backup.md#recover-the-work-of-actions), or with `false` never.',
+    unset: 'after a restore',
+  },
   strict: {
     kind: toggle,
     text: 'Refuse [calls that are probably mistakes](reference/mistakes.md), instead of logging a warning.',

@@ -4,6 +4,7 @@ import type { Reads } from '../../core/reads.ts'
 import type { EntryStore, Write } from '../../store/entry-store.ts'
 import { queryOf, type Range } from '../reads/range.ts'
 import type { Rules } from '../rules/rules.ts'
+import type { ActionPause } from '../action-pause.ts'
 import { ReadSet } from './read-set.ts'
 import { type Queues, Turn } from './turns.ts'
 
@@ -11,6 +12,7 @@ interface TransactionParts {
   readonly store: EntryStore
   readonly env: Env
   readonly rules: Rules
+  readonly pause: ActionPause | undefined
 }
 
 /** One run of a transaction's function. */
@@ -36,11 +38,12 @@ export class Transactions {
 
   /**
    * Repeats `run` until it has committed, or has thrown with nothing changed that it has read.
-   * @throws SKERRY_TRANSACTION_BUSY, SKERRY_TRANSACTIONS_UNAVAILABLE
+   * @throws SKERRY_ACTIONS_PAUSED, SKERRY_TRANSACTION_BUSY, SKERRY_TRANSACTIONS_UNAVAILABLE
    */
   async run<T>(source: Reads, run: (attempt: Attempt) => Promise<T>): Promise<T> {
-    const { store, env } = this.#parts
+    const { store, env, pause } = this.#parts
     if (!store.runsChecks) throw skerryError('TRANSACTIONS_UNAVAILABLE')
+    if (pause?.mayBePaused) await pause.assertRunning()
     const turn = new Turn(this.#queues, env)
     try {
       for (;;) {

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import type { Server } from '../../../src/index.ts'
 import { scratchDir, serve } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { freePort } from '../../support/free-port.ts'
@@ -120,6 +121,25 @@ test('a backup replaces its own store by the printed steps, beside a running ser
   expect(running.status().lostWrites).toContain('ahead-')
   const again = await serverOn(postgres.url, { name, data, replace: true })
   expect(await dataOf(again, '*/*')).toEqual({ 'p/1': 'right', 'sales/1': 1 })
+})
+
+test('a backup that replaces a store pauses the transactions of all its servers, until one resumes', async () => {
+  const [backup, data, name] = [scratchDir(), scratchDir(), newName()]
+  const count = ({ state }: Server) =>
+    state.transaction(() => [{ op: 'push', path: 'invoices/*', data: 1 }])
+  const running = await serverOn(postgres.url, { name, data: scratchDir() })
+  expect(await run(['backup', backup, '--url', running.url])).toMatchObject({ code: 0 })
+  await count(running)
+  expect(await run(['restore', backup, '--data', data])).toMatchObject({ code: 0 })
+  const restored = await serverOn(postgres.url, { name, data, replace: true })
+  await expect.poll(() => dataOf(running, 'invoices/*')).toEqual({})
+  for (const server of [running, restored])
+    await expect(count(server)).rejects.toMatchObject({ code: 'SKERRY_ACTIONS_PAUSED' })
+
+  // Both servers refuse writes while the lease changes hands.
+  const resume = () => run(['recover', '--resume', '--url', restored.url])
+  await expect.poll(resume).toMatchObject({ code: 0 })
+  for (const server of [running, restored]) await expect.poll(() => count(server)).toHaveLength(1)
 })
 
 test('a store on Redis migrates to PostgreSQL over a link', async (context) => {

@@ -17,6 +17,7 @@ import type { Principal } from '../../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
 import { ListedCopies } from './listed.ts'
 import type { Decision } from './offer.ts'
+import { assertRecovered, noticedPause, pauseFinding } from './paused-actions.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
 import { Starts } from './starts.ts'
 import { SupersededVersions } from './superseded.ts'
@@ -88,6 +89,7 @@ export class DeviceRecovery {
         if (!this.#hasStarts) await starts.load()
         this.#hasStarts = true
         await reports.load()
+        await parts.state.parts.pause?.refresh()
         if (mayHaveUnseen && starts.isRestored) await devices.read()
         mayHaveUnseen = devices.unseen !== undefined
         // Only a shared store has other writers.
@@ -138,7 +140,33 @@ export class DeviceRecovery {
   }
 
   diagnose(): Diagnosis {
-    return this.#parts.reports.diagnose(this.#isAlone)
+    const { reports, state, store } = this.#parts
+    const { findings = [] } = reports.diagnose(this.#isAlone)
+    const cause = noticedPause(state.parts)
+    return { findings: cause ? [...findings, pauseFinding(store.nodeId, cause)] : findings }
+  }
+
+  /**
+   * Ends the pause of actions and transactions after a restore. Resolves to false if there was none.
+   * @throws SKERRY_RECOVERY_UNAVAILABLE while devices may have lost entries, unless `force` is set
+   */
+  async resume(force: boolean): Promise<boolean> {
+    const { reports, state, store } = this.#parts
+    const { pause } = state.parts
+    await pause?.refresh()
+    if (pause?.cause === undefined) return false
+    if (pause.cause === 'option') {
+      const why = 'is paused by the option pauseActions; restart it without that option'
+      throw skerryError('RECOVERY_UNAVAILABLE', store.nodeId, why)
+    }
+    if (!force) {
+      await Promise.all([reports.load(), this.#devices.read()])
+      const kept = [...reports.byDevice.values()].filter(({ erased }) => !erased)
+      const copies = kept.reduce((sum, { count }) => sum + count, 0)
+      assertRecovered(store.nodeId, copies, this.unseen)
+    }
+    await pause.resume()
+    return true
   }
 
   /** Counts the copies of a user who can never connect again as erased, so that no recovery waits for them. */
@@ -225,8 +253,15 @@ export class DeviceRecovery {
       if (!dryRun) await reports.note({ ...report, count: 0 })
     }
     listed.endResponse()
-    const hasActions = this.#parts.state.parts.rules.actions.all.length > 0
-    return { ...result, unseen: this.unseen, ...(hasActions && { hasActions }) }
+    const { parts } = this.#parts.state
+    const hasActions = parts.rules.actions.all.length > 0
+    const awaitsResume = noticedPause(parts) === 'restore'
+    return {
+      ...result,
+      unseen: this.unseen,
+      ...(hasActions && { hasActions }),
+      ...(awaitsResume && { awaitsResume }),
+    }
   }
 
   #promptSoon(): void {
