@@ -7,7 +7,8 @@ const PAUSE_MS = 60_000
 
 const EFFECTS = {
   schema: 'breaks its schema, which refuses each patch that does not repair it',
-  write: 'differs from what its write filter has returned, so a computed field may be stale',
+  write:
+    'differs from what its write filter has returned, so it may break a rule of that filter, or have a stale computed field',
 }
 
 /** Returns a function that warns of an entry that a late write has left in a state that its filter has not seen. */

@@ -90,7 +90,7 @@ export const clientErrors = {
   WRITES_UNSENT: {
     status: 409,
     message: (count: number) =>
-      `this device has the only copy of unsent writes or files (${count}); sync them first, or discard them with { unsent: true }`,
+      `this device has the only copy of unsent writes, files, or entries that the node has lost (${count}); sync or recover them first, or discard them with { unsent: true }`,
   },
   STORAGE_FAILED: {
     status: 507,
