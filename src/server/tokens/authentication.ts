@@ -49,7 +49,7 @@ export interface AccountSource {
   principalOf(token: string): Promise<Principal> | undefined
   /** Throws if a token file does not suit the accounts. The earlier one then stays in use. */
   check(file: TokenFile): void
-  /** True for a suspended or deleted account, and undefined for an id that was never that of an account. */
+  /** True for a suspended, banned or deleted account, and undefined for an id that was never that of an account. */
   hasLostAccess(id: string): boolean | undefined
 }
 

@@ -204,8 +204,9 @@ test('a suspended administrator loses the sessions in which they act as others',
   expect([ada.id, await ada.write(), await bob.write()]).toEqual([bob.id, 401, 200])
 })
 
-test('the status no longer asks to suspend a user at their quota who is suspended or deleted', async () => {
-  const app = await startApp({}, { quota: { bytesPerDay: 1 } })
+test('the status no longer asks to suspend a user at their quota who is suspended, banned or deleted', async () => {
+  const adminUserIds: string[] = []
+  const app = await startApp({ plugins: [admin({ adminUserIds })] }, { quota: { bytesPerDay: 1 } })
   const [ada, bob] = [await signUp(app, 'ada'), await signUp(app, 'bob')]
   for (const user of [ada, bob])
     expect([await user.write(), await user.write()]).toEqual([200, 429])
@@ -218,6 +219,9 @@ test('the status no longer asks to suspend a user at their quota who is suspende
   expect(named()).toEqual([false, true])
   await account(app, 'resume', ada.id)
   expect(named()).toEqual([true, true])
+  adminUserIds.push(bob.id)
+  await bob.must('admin/ban-user', { userId: ada.id })
+  expect(named()).toEqual([false, true])
   for (const { id } of [ada, bob]) await account(app, 'delete', id)
   expect(app.node.status().fleet[0]!.findings).toEqual([])
 })

@@ -9,7 +9,7 @@ import {
 } from '../operator-api.ts'
 import { compareBy } from './database/adapter.ts'
 import type { Row, Tables } from './database/tables.ts'
-import { suspensionOf } from './suspensions.ts'
+import { endOfBan, isBanned, suspensionOf } from './suspensions.ts'
 
 interface Parts {
   readonly tables: Tables
@@ -85,11 +85,8 @@ export class Directory {
   }
 
   #banOf(user: Row): Ban | undefined {
-    if (!this.#parts.hasBans || !user['banned']) return undefined
-    const untilMs = Date.parse(textOf(user['banExpires'])) || undefined
-    // The plugin clears an expired ban only at the user's next sign-in.
-    if (untilMs !== undefined && untilMs < Date.now()) return undefined
-    return { reason: textOf(user['banReason']) || undefined, untilMs }
+    if (!this.#parts.hasBans || !isBanned(user)) return undefined
+    return { reason: textOf(user['banReason']) || undefined, untilMs: endOfBan(user) }
   }
 }
 

@@ -35,7 +35,8 @@ export async function openAccounts(
   const authentication = context.accessControl.tokens as Authentication
   const database = new Database(store)
   const { tables } = database
-  const tokens = new AccountTokens({ store, tables, authentication }, options)
+  const hasBans = pluginIn(options, 'admin') !== undefined
+  const tokens = new AccountTokens({ store, tables, authentication, hasBans }, options)
   tokens.check(authentication.file!.file)
   const limits = new Limits(tables, options.maxUsers)
   database.onCommit = (changes) => {
@@ -70,7 +71,6 @@ export async function openAccounts(
   }
   const plugin = pluginIn(options, 'organization')
   const teams = plugin && (plugin.options ?? {})
-  const hasBans = pluginIn(options, 'admin') !== undefined
   const directory = new Directory({ tables, hasBans, quota: node.state.text.parts.quota })
   const operator = new AccountOperator({ auth, database, authentication, directory, teams })
   node.use({

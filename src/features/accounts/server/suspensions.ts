@@ -3,7 +3,7 @@ import { APIError } from 'better-auth/api'
 import type { Logger } from '../../../server/log.ts'
 import type { Suspension } from '../operator-api.ts'
 import type { Draft } from './database/draft.ts'
-import type { RowChange, Tables } from './database/tables.ts'
+import type { Row, RowChange, Tables } from './database/tables.ts'
 
 /**
  * The table of suspensions, by the user's id. It is not part of Better Auth's schema, so no route or hook changes it,
@@ -14,6 +14,15 @@ export const SUSPENSIONS = 'accountSuspension'
 export function suspensionOf(tables: Tables, user: string): Suspension | undefined {
   const row = tables.get(SUSPENSIONS, user)
   return row && { sinceMs: row['sinceMs'] as number, reason: row['reason'] as string | undefined }
+}
+
+/** True if the plugin `admin` has banned the user. It clears an expired ban only at the user's next sign-in. */
+export function isBanned(user: Row): boolean {
+  return Boolean(user['banned']) && (endOfBan(user) ?? Infinity) >= Date.now()
+}
+
+export function endOfBan({ banExpires }: Row): number | undefined {
+  return (typeof banExpires === 'string' && Date.parse(banExpires)) || undefined
 }
 
 /** Suspends a user and ends their sessions. A repetition keeps the time, and the reason unless it gives one. */

@@ -11,7 +11,7 @@ import type { Store } from '../../../store/store.ts'
 import type { Row, Tables } from './database/tables.ts'
 import type { AccountOptions } from './options.ts'
 import { isSame, sign } from './signature.ts'
-import { suspensionOf } from './suspensions.ts'
+import { isBanned, suspensionOf } from './suspensions.ts'
 
 const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
 const HEADER = `${encoded({ alg: 'HS512', typ: 'skerry-account' })}.`
@@ -27,6 +27,8 @@ interface Parts {
   readonly store: Store
   readonly tables: Tables
   readonly authentication: Authentication
+  /** True if the app has the plugin `admin`. */
+  readonly hasBans: boolean
 }
 
 /** Issues and checks the tokens of sessions. A token is a JWT, so a device knows its user while offline. */
@@ -71,7 +73,9 @@ export class AccountTokens implements AccountSource {
   hasLostAccess(id: string): boolean | undefined {
     const { tables } = this.#parts
     if (tables.get('deleted', id)) return true
-    return tables.get('user', id) && suspensionOf(tables, id) !== undefined
+    const user = tables.get('user', id)
+    if (user === undefined) return undefined
+    return suspensionOf(tables, id) !== undefined || (this.#parts.hasBans && isBanned(user))
   }
 
   #signed(claims: string): string {
