@@ -248,15 +248,18 @@ test.each([408, 429, 500])(
   },
 )
 
-test('the error of a quota shows for as long as writes wait, also after a new connection', async () => {
+test.each([
+  ['SKERRY_QUOTA_EXCEEDED', 429],
+  ['SKERRY_ACTIONS_PAUSED', 503],
+])('%s shows for as long as writes wait, also after a new connection', async (code, httpStatus) => {
   const { outbox, node, status } = await outboxWith({}, [['a', NOW]])
-  node.answer = () => ['{"error":{"code":"SKERRY_QUOTA_EXCEEDED","status":429,"message":"wait"}}']
+  node.answer = () => [JSON.stringify({ error: { code, status: httpStatus, message: 'wait' } })]
   for (let connections = 0; connections < 2; connections++) {
     outbox.lost()
     status.change({ lastError: undefined })
     await outbox.opened(hello)
     await vi.advanceTimersByTimeAsync(50)
-    expect(status.state.lastError?.status).toBe(429)
+    expect(status.state.lastError?.code).toBe(code)
   }
   node.answer = () => [WRITTEN]
   await vi.advanceTimersByTimeAsync(10_000)

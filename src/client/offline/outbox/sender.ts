@@ -16,7 +16,8 @@ import type { OutboxStore, Outgoing } from './outbox-store.ts'
 import type { Outcomes } from './outcomes.ts'
 import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
 
-const QUOTA_EXCEEDED = 'SKERRY_QUOTA_EXCEEDED'
+/** An app shows these errors for as long as its writes wait. */
+const WAITS = /QUOTA_EXCEEDED|ACTIONS_PAUSED/
 
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
@@ -58,7 +59,7 @@ export class Sender {
   #state: 'idle' | 'sending' | 'again' = 'idle'
   /** The number of failed deliveries since the last success. A new connection does not reset it. */
   #failures = 0
-  #waitsForQuota = false
+  #isToldToWait = false
   #isClosed = false
 
   constructor(store: OutboxStore, outcomes: Outcomes, host: SenderHost) {
@@ -80,7 +81,7 @@ export class Sender {
   opened(hello: Hello): void {
     if (!this.#isClosed) this.#hello = hello
     // A new connection clears `lastError`. Ask again, so that the app goes on showing why writes wait.
-    if (this.#waitsForQuota) this.#backoff.cancel()
+    if (this.#isToldToWait) this.#backoff.cancel()
   }
 
   lost(): void {
@@ -105,7 +106,7 @@ export class Sender {
     const error = storageError(thrown)
     this.#outcomes.resolveAllAsPending()
     this.#failures++
-    this.#waitsForQuota = error.code === QUOTA_EXCEEDED
+    this.#isToldToWait = WAITS.test(error.code)
     if (this.#isClosed) return
     if (this.isOnline) this.#host.status.change({ lastError: error })
     // Back off only after repeated disconnects, which the delivery itself may cause.
@@ -133,7 +134,7 @@ export class Sender {
         })
       }
       // An app shows this error while writes wait, so it must end with the wait.
-      if (this.isOnline && status.state.lastError?.code === QUOTA_EXCEEDED)
+      if (this.isOnline && WAITS.test(status.state.lastError?.code ?? ''))
         status.change({ lastError: undefined })
     } catch (error) {
       this.backOff(error)
