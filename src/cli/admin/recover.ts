@@ -71,7 +71,7 @@ export function addRecover(program: Command): void {
         'drop',
       ]),
     )
-    .option('--force', 'with --resume: do not wait for devices that may have lost entries')
+    .option('--force', 'with --resume: do not wait for devices or peers that may have lost entries')
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)

@@ -4,6 +4,7 @@ import { EVERYTHING } from '../../core/path.ts'
 import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
+import { unseenPeers } from '../history/unseen.ts'
 import type { Links } from '../links/links.ts'
 import type { DeviceRecovery } from '../devices/recovery/recovery.ts'
 import { bodyFields } from './body.ts'
@@ -33,7 +34,8 @@ export function recoverRoute(app: FastifyInstance, links: Links, devices: Device
       if (RESUME_FIELDS.some((name) => name in fields)) {
         const force = forceIn(fields)
         authorize(EVERYTHING)
-        return { wasPaused: await devices.resume(force) }
+        const findPeers = async () => (await unseenPeers(links, EVERYTHING)).unrecovered
+        return { wasPaused: await devices.resume(force, findPeers) }
       }
       if (DEVICE_FIELDS.some((name) => name in fields)) {
         authorize(EVERYTHING)

@@ -1,7 +1,7 @@
 import type { UnseenDevices } from '../../../core/devices.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
-import { counted } from '../../../core/fleet/format.ts'
+import { counted, listed } from '../../../core/fleet/format.ts'
 import { unseenWords } from '../../../core/fleet/unseen-devices.ts'
 import type { StateParts } from '../../../state/state.ts'
 import type { PauseCause } from '../../../state/action-pause.ts'
@@ -30,18 +30,20 @@ export function pauseFinding(node: string, cause: PauseCause): Finding {
   }
 }
 
-/** @throws SKERRY_RECOVERY_UNAVAILABLE while devices may still return lost entries */
+/** @throws SKERRY_RECOVERY_UNAVAILABLE while devices or peers may still return lost entries */
 export function assertRecovered(
   node: string,
   copies: number,
   unseen: UnseenDevices | undefined,
+  peers: readonly string[],
 ): void {
-  if (copies === 0 && unseen === undefined) return
+  if (copies === 0 && unseen === undefined && peers.length === 0) return
   const why = [
     'may still get lost entries back, so its actions stay paused.',
     copies > 0 && `Devices have set ${counted(copies, 'copy', 'copies')} aside.`,
     unseen && unseenWords(unseen),
-    'Recover them by skerry recover --devices. If you can’t wait, add --force, and check your rules by hand after their recovery',
+    peers.length > 0 && `It may lack entries of ${listed(peers)}.`,
+    'Recover them as skerry status says. If you can’t wait, add --force, and check your rules by hand after their recovery',
   ]
   throw skerryError('RECOVERY_UNAVAILABLE', node, why.filter(Boolean).join(' '))
 }

@@ -148,9 +148,10 @@ export class DeviceRecovery {
 
   /**
    * Ends the pause of actions and transactions after a restore. Resolves to false if there was none.
-   * @throws SKERRY_RECOVERY_UNAVAILABLE while devices may have lost entries, unless `force` is set
+   * @param findPeers lists the peers that may have lost entries
+   * @throws SKERRY_RECOVERY_UNAVAILABLE while devices or peers may have lost entries, unless `force` is set
    */
-  async resume(force: boolean): Promise<boolean> {
+  async resume(force: boolean, findPeers: () => Promise<readonly string[]>): Promise<boolean> {
     const { reports, state, store } = this.#parts
     const { pause } = state.parts
     await pause?.refresh()
@@ -160,10 +161,11 @@ export class DeviceRecovery {
       throw skerryError('RECOVERY_UNAVAILABLE', store.nodeId, why)
     }
     if (!force) {
+      const peers = await findPeers()
       await Promise.all([reports.load(), this.#devices.read()])
       const kept = [...reports.byDevice.values()].filter(({ erased }) => !erased)
       const copies = kept.reduce((sum, { count }) => sum + count, 0)
-      assertRecovered(store.nodeId, copies, this.unseen)
+      assertRecovered(store.nodeId, copies, this.unseen, peers)
     }
     await pause.resume()
     return true

@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { defineAction, runAction } from '../../../../src/client.ts'
 import type { ServerOptions } from '../../../../src/index.ts'
+import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
+import { ALL_IS_WELL, Office } from '../../../cli/office.ts'
 import { connected } from '../../../client/connected.ts'
 import { dataOf, tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
@@ -86,6 +88,28 @@ test('a device whose own call waits still returns its lost entries', async () =>
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
   await ada.visit(node)
   expect(await node.state.keys('seats/*')).toEqual(['seats/a', 'seats/b'])
+})
+
+test('a resume waits for a follower to link, and for the recovery of its pulled entries', async () => {
+  const office = await Office.open()
+  const data = scratchDir()
+  const shop = await office.shop('shop', { data })
+  await office.state.set('prices/lamp', { cents: 1 })
+  await office.saysSoon(ALL_IS_WELL)
+  const backup = await office.backup()
+  await office.state.set('prices/rug', { cents: 2 })
+  await office.saysSoon(ALL_IS_WELL)
+  await shop.close()
+  await office.start(await office.restore(backup), { actions })
+  const resumeOffice = () => office.ask('recover', '--resume')
+  expect(await resumeOffice()).toMatchObject(refused(/may lack entries of shop/))
+
+  await office.shop('shop', { data })
+  expect(await resumeOffice()).toMatchObject(refused(/may lack entries of shop/))
+  await office.saysSoon(/recover --from shop/)
+  expect(await resumeOffice()).toMatchObject(refused(/may lack entries of shop/))
+  await office.ask('recover', '--from', 'shop')
+  expect(await resumeOffice()).toMatchObject(said(0, /run again/))
 })
 
 test('only an operator who may write everything resumes', async () => {
