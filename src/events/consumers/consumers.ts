@@ -112,8 +112,11 @@ export class Consumers {
         return this.#beginsNoRuns ? undefined : this.#beginRun(name, run, handler, given)
       },
       forgetRunsBefore: async (run) => {
-        for (const stored of await this.#storedNamesOf(name))
-          if ((parseName(stored).run ?? run) < run) await this.#forget(stored, 'everywhere')
+        for (const stored of await this.#storedNamesOf(name)) {
+          const isEarlier = (parseName(stored).run ?? run) < run
+          // Another member may be deleting it just now. The next call deletes what is left.
+          if (isEarlier && !this.#forgetting.has(stored)) await this.#forget(stored, 'everywhere')
+        }
       },
     }
     const consumer = new UrlConsumer(host, name, options)
