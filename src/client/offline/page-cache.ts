@@ -10,6 +10,8 @@ const caches = new WeakMap<Globals, PageCache>()
  * transactions, which then block the site's other pages. The page also loses its locks, and misses all messages.
  */
 export class PageCache {
+  /** How often the page has gone into the cache. */
+  leaves = 0
   readonly #listeners = new Set<LeaveListener>()
   #returned: Promise<void> | undefined
 
@@ -19,6 +21,7 @@ export class PageCache {
       if (!event?.persisted || this.#returned) return
       const returned = new Promise<void>((resolve) => (resolveReturned = resolve))
       this.#returned = returned
+      this.leaves++
       for (const listener of this.#listeners) listener(returned)
     })
     globals.addEventListener?.('pageshow', () => {

@@ -4,27 +4,27 @@ import { Client } from '../../../src/client/client.ts'
 import { PageCache } from '../../../src/client/offline/page-cache.ts'
 import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { IndexedEngine } from '../../../src/client/offline/storage/indexeddb.ts'
+import { STORAGE_MAP_KEY } from '../../../src/client/offline/storage/schema.ts'
 import { withLock } from '../../../src/client/offline/tabs.ts'
 import type { Globals } from '../../../src/client/platform.ts'
 import { system } from '../../../src/client/system.ts'
 import { NOWHERE } from './tablet.ts'
 
 /** A window without channels to other tabs. */
-function cachingWindow(more: Globals = {}) {
+function cachingWindow() {
   const events = new EventTarget()
   const globals: Globals = {
     addEventListener: (type, listener) => events.addEventListener(type, listener),
     removeEventListener: (type, listener) => events.removeEventListener(type, listener),
-    ...more,
   }
   const fire = (type: string, persisted = true) =>
     events.dispatchEvent(Object.assign(new Event(type), { persisted }))
   return { globals, fire }
 }
 
-function openPage(storage: ((name: string) => Promise<Engine>) | undefined, more?: Globals) {
-  const { globals, fire } = cachingWindow(more)
-  const options = { offline: 'app', WebSocket, ...(storage && { storage }) }
+function openPage(storage: (name: string) => Promise<Engine>, user?: { token: string }) {
+  const { globals, fire } = cachingWindow()
+  const options = { offline: 'app', WebSocket, storage, ...user }
   const client = new Client(NOWHERE, options, { ...system, globals })
   return { client, fire }
 }
@@ -74,6 +74,37 @@ describe('a page that returns from the back/forward cache', () => {
     })
     expect(await engine.read(['outbox'], ({ outbox }) => outbox.all())).toEqual([])
   })
+})
+
+test('a page that was left while it chose its storage passes no write to the next user', async () => {
+  const engines = new Map<string, MemoryEngine>()
+  const storage = async (name: string) =>
+    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  const engine = await storage('skerry app')
+  const change = engine.change.bind(engine)
+  let wake: (() => void) | undefined
+  // The page stops once the map names its user, before it opens their storage.
+  vi.spyOn(engine, 'change').mockImplementation(async (names, step) => {
+    const map = await change(['record'], ({ record }) => record.get(STORAGE_MAP_KEY))
+    if (map && !wake) await new Promise<void>((resolve) => (wake = resolve))
+    return change(names, step)
+  })
+  const first = openPage(storage, { token: 'ada' })
+  const written = first.client.set('notes/1', 'private')
+  await expect.poll(() => wake).toBeDefined()
+  first.fire('pagehide')
+  await openPage(storage, { token: 'ada' }).client.erase()
+  first.fire('pageshow')
+  wake!()
+  await written
+  await first.client.close()
+
+  const { client: next } = openPage(storage, { token: 'sue' })
+  await expect(next.get('notes/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect(await next.close()).toBe(0)
+  const { client: again } = openPage(storage, { token: 'ada' })
+  expect(await again.get('notes/1')).toMatchObject({ data: 'private' })
+  await again.close()
 })
 
 describe('a transaction of a page that is left', () => {

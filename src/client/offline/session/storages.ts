@@ -4,6 +4,7 @@ import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
 import { exclusively } from '../outbox/delivery.ts'
 import { pendingIn } from '../outbox/outbox-store.ts'
+import { PageCache } from '../page-cache.ts'
 import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
@@ -116,6 +117,8 @@ export class Storages {
     const isShared = given.key === LAST_USER || given.key === NO_TOKEN
     // The first read may wait for the user to enter a key, which must not hold up other tabs.
     if (this.#connect) await this.readMap()
+    const page = PageCache.of(this.#host.platform.globals)
+    const { leaves } = page
     await this.exclusively(async () => {
       const map = await this.#assign(user, holder, inUse)
       const name = map['last']!
@@ -123,6 +126,8 @@ export class Storages {
       this.#keys = [keyOfStorage(map, name) ?? user.key, ...(isShared ? [] : [user.key])]
       if (name !== inUse) await this.named(name).storage.open()
     })
+    // A cached page loses its lock. The next page may have erased this storage, which would then pass to another user.
+    if (page.leaves !== leaves) return this.select(given, holder, inUse)
     return this.named(this.#map['last']!)
   }
 
