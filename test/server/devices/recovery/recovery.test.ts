@@ -151,10 +151,8 @@ test('under strict, neither the user nor a guest erases copies by accident', asy
   await (await device.visit(node)).set('notes/1', 'a day of work')
   await node.startEmpty()
   const client = await device.visit(node)
-  await expect(client.erase()).rejects.toMatchObject({
-    code: 'SKERRY_WRITES_UNSENT',
-    message: expect.stringContaining('that the node has lost (1); sync or recover them first'),
-  })
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  await expect(client.erase()).rejects.toThrow('the node has lost (1); sync or recover them first')
   expect(await node.recover('--dry-run')).toMatchObject(said(0, /1 added/))
 
   const guest = await device.start(undefined, { token: () => '' })
