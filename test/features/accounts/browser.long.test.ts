@@ -73,9 +73,14 @@ async function submit(page: Page, button: string, password = PASSWORD): Promise<
   await press(page, button)
 }
 
+/** Edits and leaves the field in one step, since the first value of the page's watch would replace an unsaved edit. */
 async function write(page: Page, diary: string): Promise<void> {
-  await page.getByLabel('Diary').fill(diary)
-  await page.getByLabel('Diary').blur()
+  await page.getByLabel('Diary').waitFor()
+  await page.evaluate(`{
+    const field = document.getElementById('diary')
+    field.value = ${JSON.stringify(diary)}
+    field.dispatchEvent(new Event('change'))
+  }`)
 }
 
 test("the guide's app, with real mail: sign-up, reset, an offline sign-out in two tabs, and deletion", async () => {
