@@ -46,6 +46,8 @@ interface Request {
 export class DeviceChannel {
   /** The id of the device's report, once it has subscribed. */
   device: string | undefined
+  /** True from the time that the device hears of a loss until it reports its copies. */
+  isComparing = false
   readonly #parts: ChannelParts
   readonly #socket: DeviceSocket
   readonly #edits: PendingEdits
@@ -139,9 +141,11 @@ export class DeviceChannel {
     const hasCopies = reports.byDevice.has(this.device)
     if (hasCopies) this.prompt()
     // A device with copies must hear of each restore, or an outdated token file would count as a revocation.
-    return JSON.stringify(
-      positions.map((each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each))),
+    const known = positions.map(
+      (each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each)),
     )
+    this.isComparing = this.#mayReport && known.includes(false)
+    return JSON.stringify(known)
   }
 
   async #offer({ data, version }: Request): Promise<string> {
@@ -186,6 +190,7 @@ export class DeviceChannel {
     // A full disk must not keep the device from reading.
     if (this.#mayReport) await reports.note(report).catch(failed)
     if (this.#mayReport && revoked.count > 0) await reports.note(revoked).catch(failed)
+    this.isComparing = false
     if (this.#asked?.ticket === version) this.#endAsking(true)
     return 'null'
   }

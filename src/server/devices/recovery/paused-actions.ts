@@ -30,20 +30,31 @@ export function pauseFinding(node: string, cause: PauseCause): Finding {
   }
 }
 
+/** The sources from which lost entries may still return. */
+interface Outstanding {
+  readonly copies: number
+  /** True if a connected device has yet to report whether it has copies. */
+  readonly isComparing: boolean
+  readonly unseen: UnseenDevices | undefined
+  readonly peers: readonly string[]
+}
+
 /** @throws SKERRY_RECOVERY_UNAVAILABLE while devices or peers may still return lost entries */
 export function assertRecovered(
   node: string,
-  copies: number,
-  unseen: UnseenDevices | undefined,
-  peers: readonly string[],
+  { copies, isComparing, unseen, peers }: Outstanding,
 ): void {
-  if (copies === 0 && unseen === undefined && peers.length === 0) return
-  const why = [
-    'may still get lost entries back, so its actions stay paused.',
+  const causes = [
     copies > 0 && `Devices have set ${counted(copies, 'copy', 'copies')} aside.`,
+    isComparing && 'A device is still comparing its entries.',
     unseen && unseenWords(unseen),
     peers.length > 0 && `It may lack entries of ${listed(peers)}.`,
+  ].filter(Boolean)
+  if (causes.length === 0) return
+  const why = [
+    'may still get lost entries back, so its actions stay paused.',
+    ...causes,
     'Recover them as skerry status says. If you can’t wait, add --force, and check your rules by hand after their recovery',
   ]
-  throw skerryError('RECOVERY_UNAVAILABLE', node, why.filter(Boolean).join(' '))
+  throw skerryError('RECOVERY_UNAVAILABLE', node, why.join(' '))
 }

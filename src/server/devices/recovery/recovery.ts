@@ -152,7 +152,7 @@ export class DeviceRecovery {
    * @throws SKERRY_RECOVERY_UNAVAILABLE while devices or peers may have lost entries, unless `force` is set
    */
   async resume(force: boolean, findPeers: () => Promise<readonly string[]>): Promise<boolean> {
-    const { reports, state, store } = this.#parts
+    const { reports, channels, state, store } = this.#parts
     const { pause } = state.parts
     await pause?.refresh()
     if (pause?.cause === undefined) return false
@@ -165,7 +165,8 @@ export class DeviceRecovery {
       await Promise.all([reports.load(), this.#devices.read()])
       const kept = [...reports.byDevice.values()].filter(({ erased }) => !erased)
       const copies = kept.reduce((sum, { count }) => sum + count, 0)
-      assertRecovered(store.nodeId, copies, this.unseen, peers)
+      const isComparing = [...channels].some((channel) => channel.isComparing)
+      assertRecovered(store.nodeId, { copies, isComparing, unseen: this.unseen, peers })
     }
     await pause.resume()
     return true

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import { defineAction, runAction } from '../../../../src/client.ts'
 import type { ServerOptions } from '../../../../src/index.ts'
 import { scratchDir } from '../../../cli/command.ts'
@@ -88,6 +89,19 @@ test('a device whose own call waits still returns its lost entries', async () =>
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
   await ada.visit(node)
   expect(await node.state.keys('seats/*')).toEqual(['seats/a', 'seats/b'])
+})
+
+test('a resume waits for a device that has connected, and has yet to report its copies', async () => {
+  class Stalling extends WebSocket {
+    override send(text: string): void {
+      if (!text.includes('"path":"offer"')) super.send(text)
+    }
+  }
+  const { node, ada, bob } = await seatOnTwoDevices()
+  await bob.start(node)
+  await ada.start(node, { WebSocket: Stalling })
+  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
+  expect(await resume(node)).toMatchObject(refused(/A device is still comparing/))
 })
 
 test('a resume waits for a follower to link, and for the recovery of its pulled entries', async () => {
