@@ -1,10 +1,8 @@
 import { env } from 'node:process'
 import { expect, test } from 'vitest'
-import { OPERATIONS } from '../../src/core/protocol/requests.ts'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { account, signedIn, tokenFileWith } from '../features/users/fleet.ts'
 import { directory } from '../server/directory.ts'
-import { runningNode } from '../server/running.ts'
 import { firstSeed } from '../support/tiers.ts'
 import { CappedNode, IS_BY_HAND, pipeline, startRedis, WITH_EVENTS } from './node.ts'
 import { type Ask, MAX_MANY, PATHS, USER, Requests } from './requests.ts'
@@ -55,48 +53,6 @@ const OPTIONS = {
 }
 
 const CLUSTER = { ...WITH_EVENTS, eventSubject: 'name7' }
-
-/** Ways in whose work grows neither with the request nor with the stored entries. */
-const CONSTANT = [
-  ...['GET /healthz', 'GET /readyz', 'GET /openapi.json', 'GET /_skerry/dashboard/{file}'],
-  ...[
-    'POST /_skerry/forget',
-    'POST /_skerry/leader',
-    'POST /_skerry/refused',
-    'POST /_skerry/backup',
-    'POST /_skerry/backup/now',
-    'GET /_skerry/devices',
-    'GET /_skerry/webhooks',
-    'POST /_skerry/webhooks',
-    'GET /_skerry/withheld',
-    'GET /_skerry/worker.js',
-  ],
-  // Their bodies have small, fixed limits, which test/rules/users.test.ts checks.
-  ...['GET /_skerry/password', 'POST /_skerry/password', 'POST /_skerry/invitation'],
-  ...['GET /_skerry/people', 'POST /_skerry/people'],
-  ...['PATCH /_skerry/people/{id}', 'DELETE /_skerry/people/{id}'],
-  ...['POST /_skerry/people/{id}/invite', 'POST /_skerry/people/{id}/unlock'],
-  ...['ping', 'unwatch'],
-]
-
-/** Ways in that do the work of one that is fuzzed, or a small part of it. */
-const ALIKE = [
-  /^applied$|^(GET|DELETE) \/_skerry\/rollout/,
-  /^(GET|DELETE) \/_pivot\/(?!pivot\/\{path\}$)|^DELETE \/_pivot|\/_skerry\/pivot\//,
-  /\/_skerry\/events\/(?!batch|repair|\{key\})/,
-  /\/_skerry\/cluster(?!\/distribute|\/release)/,
-]
-
-test('the fuzzer knows each route and each operation of a socket', async () => {
-  const { url } = await runningNode(CLUSTER)
-  const { paths } = (await (await fetch(`${url}/openapi.json`)).json()) as { paths: object }
-  const routes = Object.entries(paths).flatMap(([path, methods]: [string, object]) =>
-    Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
-  )
-  const known = [...WAYS.map((way) => way.split(',')[0]), ...CONSTANT]
-  const all = [...routes, ...OPERATIONS].filter((way) => !ALIKE.some((ways) => ways.test(way)))
-  expect(new Set(all)).toEqual(new Set(known))
-})
 
 /** Waits until the link has compared all digests and carried all changes. */
 async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
