@@ -165,6 +165,21 @@ test('a write that a full device can not move is counted, and any tab delivers i
   await expect.poll(() => arrived).toEqual(['sales/1', 'sales/2', 'sales/3'])
 })
 
+test("a device that had no room for a token's user stores that with the next write, which so keeps its turn", async () => {
+  const { node, quota, device, arrived } = await rotated('sales/1')
+  quota.bytes = 0
+  const { held, WebSocket } = stalling()
+  const line = await lineTo(node)
+  const client = await device.start(line, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  line.cut()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  quota.bytes = quota.used + 10_000
+  await client.set('sales/2', 1)
+  await device.visit(node, as('ada', 3))
+  expect(arrived).toEqual(['sales/1', 'sales/2'])
+})
+
 test("a tab whose storage has passed to the next user repeats its calls in order in its user's own", async () => {
   const { node, device, storage, tab, arrived } = await unaware()
   const bob = await device.start(undefined, { ...as('bob'), storage })

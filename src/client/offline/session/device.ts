@@ -436,6 +436,8 @@ export class Device implements Users {
     try {
       // The caller of this method may be amid a change of state.
       await Promise.resolve(session).then((chosen) => call.run(chosen))
+      // There may be room again. Other tabs need these names to find the writes that come before this change.
+      this.#storages.saveNamedTokens().catch((error: unknown) => this.failed(error))
     } catch (error) {
       if (isReused(error) && !isFormer) {
         call.running = undefined
