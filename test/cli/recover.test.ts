@@ -134,5 +134,7 @@ test('a wrong request for a recovery is refused with its cause', async () => {
     const answer = await fetch(`${server.url}/_skerry/recover`, { method: 'POST', body })
     expect(await answer.json(), body).toMatchObject({ code: 'SKERRY_REQUEST_INVALID' })
   }
-  expect((await run(['recover', '--url', server.url])).stderr).toContain('--from NODE or --done')
+  expect((await run(['recover', '--url', server.url])).stderr).toContain(
+    '--from NODE, --done or --resume',
+  )
 })
