@@ -30,6 +30,8 @@ const EVICTED_MS = 2000
 /** Matches JSON with a number that parsing may have rounded. */
 const LONG_NUMBER = /(?:^|[:,[])-?(?:[\d.]{16}|[\d.]+e)/
 
+const versionOf = ({ stamp, path }: SetAsideRow) => `${stamp} ${path}`
+
 interface Parts {
   readonly stored: { readonly storage: Storage; readonly copies: CopyStore }
   readonly positions: Positions
@@ -164,6 +166,13 @@ export class SetAside {
     const lost = saved.filter((_, at) => !known[at])
     if (lost.length === 0) return this.#startSync(link, hello, saved)
 
+    const earlier = await stored.copies.all()
+    // An interrupted check has set some versions aside already, perhaps under an earlier one of the lost runs.
+    const interrupted = new Map(
+      earlier
+        .filter((row) => lost.some(({ run }) => run === row.run))
+        .map((row) => [versionOf(row), row]),
+    )
     const confirmed = replica.table
       .matching(EVERYTHING)
       .filter(
@@ -173,7 +182,11 @@ export class SetAside {
       )
       // The device does not give up what another of its nodes has sent.
       .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
-      .map((version) => this.#rowOf(version, lost))
+      .map((version) => {
+        const row = this.#rowOf(version, lost)
+        const copy = interrupted.get(versionOf(row))
+        return copy?.lost === row.lost ? { ...copy, wasReadable: false } : row
+      })
     stored.copies.uncompared = confirmed.length
     const [doubtful, kept, changed]: [SetAsideRow[], SetAsideRow[], SetAsideRow[]] = [[], [], []]
     for await (const page of requests.offer(confirmed, { isBrief: true })) {
@@ -181,8 +194,7 @@ export class SetAside {
       changed.push(...page.reread)
     }
     // The permissions may have gone back too, which must not count as a revocation for the copies of an earlier loss.
-    for (const row of await stored.copies.all())
-      if (row.wasReadable) doubtful.push({ ...row, wasReadable: false })
+    for (const row of earlier) if (row.wasReadable) doubtful.push({ ...row, wasReadable: false })
     for await (const page of requests.offer(doubtful, {})) {
       kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)
