@@ -16,7 +16,7 @@ import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import { Sync } from '../sync/sync.ts'
 import { Devices } from './devices/devices.ts'
-import { noticedPause } from './devices/recovery/paused-actions.ts'
+import { pauseToReport } from './devices/recovery/paused-actions.ts'
 import { originForm, outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
@@ -304,7 +304,7 @@ export class Server {
     // The first greeting needs the earlier starts.
     if (this.store.durable) await this.#devices.recovery.refresh()
     if (this.#closed) return
-    if (noticedPause(this.#text.parts))
+    if (pauseToReport(this.#text.parts))
       warnOperator(this.#logger, {}, 'actions and transactions are paused; see skerry status')
     const { host, port } = this.#options
     try {

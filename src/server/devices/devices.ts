@@ -6,6 +6,7 @@ import type { Store } from '../../store/store.ts'
 import type { Logger } from '../log.ts'
 import { DeviceList } from './list.ts'
 import type { DeviceSocket } from './recovery/channel.ts'
+import { diagnosePause, resumeActions } from './recovery/paused-actions.ts'
 import { DeviceRecovery } from './recovery/recovery.ts'
 import { RefusedWrites } from './refused.ts'
 import { DeviceSession } from './session.ts'
@@ -26,8 +27,12 @@ export class Devices {
   readonly list: DeviceList
   readonly refused: RefusedWrites
   readonly recovery: DeviceRecovery
+  readonly #state: State
+  readonly #store: Store
 
   constructor({ state, store, env, logger, isAlone, hasFiles }: DevicesParts) {
+    this.#state = state
+    this.#store = store
     const warnOf = (message: string) => (error: unknown) => logger.warn({ err: error }, message)
     this.refused = new RefusedWrites(
       store,
@@ -52,7 +57,17 @@ export class Devices {
   }
 
   diagnose(): Diagnosis {
-    return this.recovery.diagnose()
+    const { findings = [] } = this.recovery.diagnose()
+    return { findings: [...findings, ...diagnosePause(this.#store.nodeId, this.#state.parts)] }
+  }
+
+  /** @param findPeers lists the peers that may have lost entries */
+  resumeActions(force: boolean, findPeers: () => Promise<readonly string[]>): Promise<boolean> {
+    const findOutstanding = async () => ({
+      peers: await findPeers(),
+      ...(await this.recovery.findAwaited()),
+    })
+    return resumeActions(this.#store.nodeId, this.#state.parts, force ? undefined : findOutstanding)
   }
 
   /** Reads the reports that other servers of the store have saved. */

@@ -86,7 +86,7 @@ export const operator: Plugin = {
         auditRoute(app, node)
         refusedRoute(app, node.devices.refused)
         devicesRoute(app, node.devices)
-        recoverRoute(app, links, node.devices.recovery)
+        recoverRoute(app, links, node.devices)
       },
     }
   },

@@ -4,16 +4,16 @@ import { EVERYTHING } from '../../core/path.ts'
 import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
+import type { Devices } from '../devices/devices.ts'
 import { unseenPeers } from '../history/unseen.ts'
 import type { Links } from '../links/links.ts'
-import type { DeviceRecovery } from '../devices/recovery/recovery.ts'
 import { bodyFields } from './body.ts'
 
 const DEVICE_FIELDS = ['devices', 'overwrite', 'dismiss', 'foreign', 'trust', 'except']
 const RESUME_FIELDS = ['resume', 'force']
 
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
-export function recoverRoute(app: FastifyInstance, links: Links, devices: DeviceRecovery): void {
+export function recoverRoute(app: FastifyInstance, links: Links, devices: Devices): void {
   app.post<{ Body: Buffer | undefined }>(
     '/_skerry/recover',
     { config: { access: OPERATORS } },
@@ -35,11 +35,11 @@ export function recoverRoute(app: FastifyInstance, links: Links, devices: Device
         const force = forceIn(fields)
         authorize(EVERYTHING)
         const findPeers = async () => (await unseenPeers(links, EVERYTHING)).unrecovered
-        return { wasPaused: await devices.resume(force, findPeers) }
+        return { wasPaused: await devices.resumeActions(force, findPeers) }
       }
       if (DEVICE_FIELDS.some((name) => name in fields)) {
         authorize(EVERYTHING)
-        return devices.recover({ ...deviceOptionsIn(fields), dryRun, drop, by: principal })
+        return devices.recovery.recover({ ...deviceOptionsIn(fields), dryRun, drop, by: principal })
       }
       if (done !== undefined) {
         if (done !== true || from !== undefined || dryRun)

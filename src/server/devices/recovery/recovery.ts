@@ -17,7 +17,7 @@ import type { Principal } from '../../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
 import { ListedCopies } from './listed.ts'
 import type { Decision } from './offer.ts'
-import { assertRecovered, noticedPause, pauseFinding } from './paused-actions.ts'
+import { type AwaitedCopies, pauseToReport } from './paused-actions.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
 import { Starts } from './starts.ts'
 import { SupersededVersions } from './superseded.ts'
@@ -140,36 +140,18 @@ export class DeviceRecovery {
   }
 
   diagnose(): Diagnosis {
-    const { reports, state, store } = this.#parts
-    const { findings = [] } = reports.diagnose(this.#isAlone)
-    const cause = noticedPause(state.parts)
-    return { findings: cause ? [...findings, pauseFinding(store.nodeId, cause)] : findings }
+    return this.#parts.reports.diagnose(this.#isAlone)
   }
 
-  /**
-   * Ends the pause of actions and transactions after a restore. Resolves to false if there was none.
-   * @param findPeers lists the peers that may have lost entries
-   * @throws SKERRY_RECOVERY_UNAVAILABLE while devices or peers may have lost entries, unless `force` is set
-   */
-  async resume(force: boolean, findPeers: () => Promise<readonly string[]>): Promise<boolean> {
-    const { reports, channels, state, store } = this.#parts
-    const { pause } = state.parts
-    await pause?.refresh()
-    if (pause?.cause === undefined) return false
-    if (pause.cause === 'option') {
-      const why = 'is paused by the option pauseActions; restart it without that option'
-      throw skerryError('RECOVERY_UNAVAILABLE', store.nodeId, why)
+  async findAwaited(): Promise<AwaitedCopies> {
+    const { reports, channels } = this.#parts
+    await Promise.all([reports.load(), this.#devices.read()])
+    const kept = [...reports.byDevice.values()].filter(({ erased }) => !erased)
+    return {
+      copies: kept.reduce((sum, { count }) => sum + count, 0),
+      isComparing: [...channels].some((channel) => channel.isComparing),
+      unseen: this.unseen,
     }
-    if (!force) {
-      const peers = await findPeers()
-      await Promise.all([reports.load(), this.#devices.read()])
-      const kept = [...reports.byDevice.values()].filter(({ erased }) => !erased)
-      const copies = kept.reduce((sum, { count }) => sum + count, 0)
-      const isComparing = [...channels].some((channel) => channel.isComparing)
-      assertRecovered(store.nodeId, { copies, isComparing, unseen: this.unseen, peers })
-    }
-    await pause.resume()
-    return true
   }
 
   /** Counts the copies of a user who can never connect again as erased, so that no recovery waits for them. */
@@ -258,7 +240,7 @@ export class DeviceRecovery {
     listed.endResponse()
     const { parts } = this.#parts.state
     const hasActions = parts.rules.actions.all.length > 0
-    const awaitsResume = noticedPause(parts) === 'restore'
+    const awaitsResume = pauseToReport(parts) === 'restore'
     return {
       ...result,
       unseen: this.unseen,
