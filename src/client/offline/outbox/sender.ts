@@ -17,7 +17,7 @@ import type { Outcomes } from './outcomes.ts'
 import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
 
 /** An app shows these errors for as long as its writes wait. */
-const WAITS = /QUOTA_EXCEEDED|ACTIONS_PAUSED/
+const WAIT_CODES = ['SKERRY_QUOTA_EXCEEDED', 'SKERRY_ACTIONS_PAUSED']
 
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
@@ -106,7 +106,7 @@ export class Sender {
     const error = storageError(thrown)
     this.#outcomes.resolveAllAsPending()
     this.#failures++
-    this.#isToldToWait = WAITS.test(error.code)
+    this.#isToldToWait = WAIT_CODES.includes(error.code)
     if (this.#isClosed) return
     if (this.isOnline) this.#host.status.change({ lastError: error })
     // Back off only after repeated disconnects, which the delivery itself may cause.
@@ -134,7 +134,7 @@ export class Sender {
         })
       }
       // An app shows this error while writes wait, so it must end with the wait.
-      if (this.isOnline && WAITS.test(status.state.lastError?.code ?? ''))
+      if (this.isOnline && WAIT_CODES.includes(status.state.lastError?.code ?? ''))
         status.change({ lastError: undefined })
     } catch (error) {
       this.backOff(error)
