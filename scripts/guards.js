@@ -108,11 +108,13 @@ export const GUARDS = {
   recovery: {
     files: [
       'src/server/devices/recovery/*.ts',
+      'src/state/action-pause.ts',
       'src/core/protocol/recovery-parser.ts',
       'src/client/offline/recovery/*.ts',
     ],
     tests: [
-      'test/server/devices/recovery/{additions,advice,filters,guards,outage,permissions,recovery}.test.ts',
+      'test/server/devices/recovery/{additions,advice,filters,guards,outage,paused-actions,permissions,recovery}.test.ts',
+      'test/features/postgres/action-pause.test.ts',
     ],
   },
   'peer-recovery': {

@@ -1,33 +1,20 @@
+import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { defineAction, runAction } from '../../../../src/client.ts'
 import type { ServerOptions } from '../../../../src/index.ts'
 import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
 import { ALL_IS_WELL, Office } from '../../../cli/office.ts'
 import { connected } from '../../../client/connected.ts'
-import { dataOf, tablet } from '../../../client/offline/tablet.ts'
+import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
 import { EVERY_VERB, LoneNode, said } from './scene.ts'
+import { actions, bookedAfterBackup, keep, PAUSED, refused, resume } from './seats.ts'
 
-const book = defineAction<{ 'seats/*': { by: string } }>()({
-  async run(read, { seat }: { seat: string }, { principal = '', refuse }) {
-    if (await read.get(`seats/${seat}`)) refuse(`${seat} is taken`)
-    return [{ op: 'set', path: `seats/${seat}`, data: { by: principal } }]
-  },
-})
-
-const actions = { 'book/*': book }
-const keep = ['seats/*']
-const PAUSED = { code: 'SKERRY_ACTIONS_PAUSED', status: 503 }
-
-const resume = (node: LoneNode, ...flags: string[]) => node.ask('recover', '--resume', ...flags)
 const call = (node: LoneNode, seat = 'a') => node.state.push('book/*', { seat })
 const count = (node: LoneNode) =>
   node.state.transaction(() => [{ op: 'push', path: 'invoices/*', data: { number: 1 } }])
-
-const refused = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) as string })
 
 async function restored(options: ServerOptions) {
   const node = await LoneNode.open(options)
@@ -37,71 +24,53 @@ async function restored(options: ServerOptions) {
   return node
 }
 
-/** Ada has booked a seat after the backup, and Bob then books it offline. */
-async function seatOnTwoDevices() {
-  const clerk = [
-    { verbs: ['read'], paths: keep },
-    { verbs: ['write'], paths: ['book/*', 'notes/*'] },
-  ]
-  const watcher = [{ verbs: ['admin', 'read'] }]
-  const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: clerk, bob: clerk, watcher })
-  const node = await LoneNode.open({ tokenFile, actions })
-  const ada = tablet({ keep, token: tokenOf('ada') })
-  const bob = tablet({ keep, token: tokenOf('bob') })
-  for (const device of [ada, bob]) await device.visit(node)
-  // A stop saves the list of devices.
-  await node.start()
-  const restore = await node.backup()
-  await runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })
-  await ada.visit(node)
-  await runAction(await bob.start(), 'book/*', book, { seat: 'a' })
-  await restore()
-  return { node, ada, bob }
+/** Never offers its copies. */
+class Stalling extends WebSocket {
+  static offers = 0
+  override send(text: string): void {
+    if (text.includes('"path":"offer"')) Stalling.offers++
+    else super.send(text)
+  }
 }
 
-test('a restored node gives no seat out twice: the call waits until the lost booking is back', async () => {
-  const { node, ada, bob } = await seatOnTwoDevices()
-  await (await bob.start()).set('notes/1', 'after the call')
-  const waiting = await bob.start(node)
-  await expect.poll(() => waiting.sync.state.lastError).toMatchObject(PAUSED)
-  expect(waiting.sync.state).toMatchObject({ pending: 2, refused: [] })
-  expect(await node.state.keys()).toEqual([])
-  expect(await node.status()).toMatch(/paused its actions .*skerry recover --resume/)
-  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
-
+test('a resume waits for the known devices, and for the recovery of their copies', async () => {
+  const { node, ada, bob, restore } = await bookedAfterBackup()
+  await restore()
+  await bob.start(node)
+  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: .*ada/))
   await ada.visit(node)
   expect(await resume(node)).toMatchObject(refused(/Devices have set 1 copy aside/))
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /1 added[^]*recover --resume/))
-  expect(await resume(node)).toMatchObject(said(0, /run again/))
-
-  const { sync } = await bob.visit(node)
-  expect(sync.state.refused).toMatchObject([{ error: { message: 'a is taken' } }])
-  expect(dataOf(await node.state.list('seats/*'))).toEqual({ a: { by: 'ada' } })
-  expect(await node.dataAt('notes/1')).toBe('after the call')
-})
-
-test('a device whose own call waits still returns its lost entries', async () => {
-  const { node, ada } = await seatOnTwoDevices()
-  await runAction(await ada.start(), 'book/*', book, { seat: 'b' })
-  const { sync } = await ada.start(node)
-  await expect.poll(() => sync.state.lastError).toMatchObject(PAUSED)
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /^added\tseats\/a/))
+  await expect(call(node)).rejects.toMatchObject(PAUSED)
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
-  await ada.visit(node)
-  expect(await node.state.keys('seats/*')).toEqual(['seats/a', 'seats/b'])
+  await call(node, 'b')
 })
 
 test('a resume waits for a device that has connected, and has yet to report its copies', async () => {
-  class Stalling extends WebSocket {
-    override send(text: string): void {
-      if (!text.includes('"path":"offer"')) super.send(text)
-    }
-  }
-  const { node, ada, bob } = await seatOnTwoDevices()
+  const { node, ada, bob, restore } = await bookedAfterBackup()
+  await restore()
   await bob.start(node)
   await ada.start(node, { WebSocket: Stalling })
   await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
   expect(await resume(node)).toMatchObject(refused(/A device is still comparing/))
+})
+
+test('the device of an anonymous visitor does not hold up a resume', async () => {
+  const tokenFile = await tokenFileOf({})
+  const tokens = [{ name: 'boss', token: tokenOf('boss'), rights: EVERY_VERB }]
+  const anonymous = [{ verbs: ['read'], paths: keep }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens, anonymous }))
+  const node = await LoneNode.open({ tokenFile, actions })
+  const reporting = tablet({ keep })
+  const comparing = tablet({ keep })
+  const restore = await node.backup()
+  await call(node)
+  for (const device of [reporting, comparing]) await device.visit(node)
+  await restore()
+  expect((await reporting.visit(node)).sync.state.setAside).toBe(1)
+  Stalling.offers = 0
+  await comparing.start(node, { WebSocket: Stalling })
+  await expect.poll(() => Stalling.offers).toBe(1)
+  expect(await resume(node)).toMatchObject(said(0, /run again/))
 })
 
 test('a resume waits for a follower to link, and for the recovery of its pulled entries', async () => {
@@ -127,7 +96,8 @@ test('a resume waits for a follower to link, and for the recovery of its pulled 
 })
 
 test('only an operator who may write everything resumes', async () => {
-  const { node } = await seatOnTwoDevices()
+  const { node, restore } = await bookedAfterBackup()
+  await restore()
   for (const user of ['ada', 'watcher']) {
     const words = ['recover', '--resume', '--force', '--url', node.url]
     expect(await run(words, { SKERRY_TOKEN: tokenOf(user) })).toMatchObject(refused(/FORBIDDEN/))
