@@ -106,3 +106,18 @@ export class Browser {
     await page.evaluate(`document.dispatchEvent(new Event('${event}'))`)
   }
 }
+
+/** Reads all that the page has in IndexedDB. */
+export const storedText = (page: Page) =>
+  page.evaluate<string>(`(async () => {
+    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+    const found = []
+    for (const { name } of await indexedDB.databases()) {
+      const database = await result(indexedDB.open(name))
+      for (const table of database.objectStoreNames)
+        for (const read of ['getAllKeys', 'getAll'])
+          found.push(await result(database.transaction(table).objectStore(table)[read]()))
+      database.close()
+    }
+    return JSON.stringify(found, (_, value) => (typeof value === 'bigint' ? '' : value))
+  })()`)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { Browser, shareChromium, storedText, whyNoChromium } from '../browser/chromium.ts'
 import { withPostgres } from '../features/postgres/scene.ts'
 import { FLEET_GUIDES, follow } from './guide.ts'
 
@@ -20,19 +20,6 @@ describe('on PostgreSQL', () => {
     follow(METERS, undefined, database.url),
   )
 })
-
-/** Evaluates to all that a page has in IndexedDB. */
-const STORED_TEXT = `(async () => {
-  const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
-  const rows = []
-  for (const { name } of await indexedDB.databases()) {
-    const database = await result(indexedDB.open(name))
-    for (const store of database.objectStoreNames)
-      rows.push(await result(database.transaction(store).objectStore(store).getAll()))
-    database.close()
-  }
-  return JSON.stringify(rows, (_, value) => (typeof value === 'bigint' ? String(value) : value))
-})()`
 
 test(`${OWN_PROJECT} does what it says`, TIMEOUT, async (context) => {
   const why = whyNoChromium()
@@ -56,8 +43,7 @@ test(`${OWN_PROJECT} does what it says`, TIMEOUT, async (context) => {
     await expect.poll(() => shown('status')).toEqual(['online, 0 unsent', 'online, 0 unsent'])
     // A device saves the entries of others a moment after it shows them.
     for (const page of pages)
-      for (const title of titles)
-        await expect.poll(() => page.evaluate(STORED_TEXT)).toContain(title)
+      for (const title of titles) await expect.poll(() => storedText(page)).toContain(title)
 
     await run('kill -INT $!; wait')
     for (const [index, page] of pages.entries()) {

@@ -10,7 +10,7 @@ import type { Page } from 'playwright-core'
 import { SMTPServer } from 'smtp-server'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { hasChosen } from '../../../src/features/accounts/server/verification.ts'
-import { Browser, shareChromium, whyNoChromium } from '../../browser/chromium.ts'
+import { Browser, shareChromium, storedText, whyNoChromium } from '../../browser/chromium.ts'
 import { FILE, project, Shell } from '../../guides/guide.ts'
 import { read } from '../../repo/sources.ts'
 import { freePort } from '../../support/free-port.ts'
@@ -147,21 +147,6 @@ test("the guide's app, with real mail: sign-up, reset, an offline sign-out in tw
   await first.getByText('Invalid email or password').waitFor()
   expect([...laptop.failures, ...phone.failures]).toEqual([])
 })
-
-/** Reads all that the page has in IndexedDB. */
-const storedText = (page: Page) =>
-  page.evaluate<string>(`(async () => {
-    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
-    const found = []
-    for (const { name } of await indexedDB.databases()) {
-      const database = await result(indexedDB.open(name))
-      for (const table of database.objectStoreNames)
-        for (const read of ['getAllKeys', 'getAll'])
-          found.push(await result(database.transaction(table).objectStore(table)[read]()))
-      database.close()
-    }
-    return JSON.stringify(found, (_, value) => (typeof value === 'bigint' ? '' : value))
-  })()`)
 
 /** Makes the changes that the guide's section on guests describes. */
 function withGuests(name: string, body: string): string {
