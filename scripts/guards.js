@@ -113,7 +113,7 @@ export const GUARDS = {
       'src/client/offline/recovery/*.ts',
     ],
     tests: [
-      'test/server/devices/recovery/{additions,advice,filters,guards,outage,paused-actions,permissions,recovery}.test.ts',
+      'test/server/devices/recovery/{additions,advice,filters,guards,interrupted,outage,paused-actions,permissions,recovery}.test.ts',
       'test/features/postgres/action-pause.test.ts',
     ],
   },

@@ -17,6 +17,7 @@ test('a server that has run transactions follows the pause and the resume of its
   const second = await serverOn(postgres.url, { name })
   await count(second)
   await pauseAfterRestore(first.store, machineEnv)
+  // A read makes the second server catch up.
   expect(await dataOf(second, 'invoices/*')).toEqual({ 'invoices/1': 1 })
   await expect(count(second)).rejects.toMatchObject({ code: 'SKERRY_ACTIONS_PAUSED' })
   expect(await run(['recover', '--resume', '--url', first.url])).toMatchObject({ code: 0 })

@@ -167,26 +167,7 @@ export class SetAside {
     if (lost.length === 0) return this.#startSync(link, hello, saved)
 
     const earlier = await stored.copies.all()
-    // An interrupted check has set some versions aside already, perhaps under an earlier one of the lost runs.
-    const interrupted = new Map(
-      earlier
-        .filter((row) => lost.some(({ run }) => run === row.run))
-        .map((row) => [versionOf(row), row]),
-    )
-    const confirmed = replica.table
-      .matching(EVERYTHING)
-      .filter(
-        (version) =>
-          (version.data !== null || version.mark === 'deleted' || version.mark === 'missing') &&
-          timestampOf(version) > 0n,
-      )
-      // The device does not give up what another of its nodes has sent.
-      .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
-      .map((version) => {
-        const row = this.#rowOf(version, lost)
-        const copy = interrupted.get(versionOf(row))
-        return copy?.lost === row.lost ? { ...copy, wasReadable: false } : row
-      })
+    const confirmed = this.#confirmedRows(hello, lost, earlier)
     stored.copies.uncompared = confirmed.length
     const [doubtful, kept, changed]: [SetAsideRow[], SetAsideRow[], SetAsideRow[]] = [[], [], []]
     for await (const page of requests.offer(confirmed, { isBrief: true })) {
@@ -195,12 +176,19 @@ export class SetAside {
     }
     // The permissions may have gone back too, which must not count as a revocation for the copies of an earlier loss.
     for (const row of earlier) if (row.wasReadable) doubtful.push({ ...row, wasReadable: false })
-    for await (const page of requests.offer(doubtful, {})) {
+    // The node counts a conflict for each offer of a copy.
+    const distinct = new Map(doubtful.map((row) => [row.key, row]))
+    for await (const page of requests.offer([...distinct.values()], {})) {
       kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)
     }
     const edited = editedAmong(confirmed, outbox.writes)
-    await stored.copies.add(kept.map((row) => ({ ...edited.get(row.key), ...row })))
+    await stored.copies.add(
+      kept.map((row) => {
+        const editedUntil = edited.get(row.key)?.editedUntil
+        return editedUntil ? { ...row, editedUntil } : row
+      }),
+    )
     stored.copies.uncompared = 0
     // Other devices may have a copy of a version that this one need not keep.
     await this.#announce(link, [...edited.values()])
@@ -221,6 +209,32 @@ export class SetAside {
       { isBrief: true },
     )
     while (!(await pages.next()).done);
+  }
+
+  /** Lists the versions that the node has confirmed, as the copies that they may become. */
+  #confirmedRows(hello: Hello, lost: readonly NodePosition[], earlier: readonly SetAsideRow[]) {
+    // An interrupted check has set some versions aside already, perhaps under an earlier one of the lost runs.
+    const interrupted = new Map(
+      earlier
+        .filter((row) => lost.some(({ run }) => run === row.run))
+        .map((row) => [versionOf(row), row]),
+    )
+    return (
+      this.#parts.replica.table
+        .matching(EVERYTHING)
+        .filter(
+          (version) =>
+            (version.data !== null || version.mark === 'deleted' || version.mark === 'missing') &&
+            timestampOf(version) > 0n,
+        )
+        // The device does not give up what another of its nodes has sent.
+        .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
+        .map((version) => {
+          const row = this.#rowOf(version, lost)
+          const copy = interrupted.get(versionOf(row))
+          return copy?.lost === row.lost ? { ...copy, wasReadable: false } : row
+        })
+    )
   }
 
   #rowOf(version: Version, lost: readonly NodePosition[]): SetAsideRow {

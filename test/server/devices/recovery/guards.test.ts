@@ -64,23 +64,6 @@ test('copies are conflicts if the tabs of their device have followed different l
   expect(await first.state.keys('articles/*')).toEqual([])
 })
 
-test('a second loss that interrupts a comparison sets no version aside twice', async () => {
-  const rereads: string[] = []
-  class Stalling extends WebSocket {
-    override send(text: string): void {
-      if (text.includes('"op":"get"')) rereads.push(text)
-      else super.send(text)
-    }
-  }
-  const { node, device } = await emptied()
-  await device.start(node, { WebSocket: Stalling })
-  await expect.poll(() => rereads).toHaveLength(1)
-  await node.startEmpty()
-  expect((await device.visit(node)).sync.state.setAside).toBe(1)
-  expect(await node.recover()).toMatchObject(said(0, /1 added/))
-  expect(await node.dataAt('notes/1')).toBe('a day of work')
-})
-
 test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
   const { node, device } = await emptied({}, { n: 10 })
   await (await device.start()).add('notes/1', { n: -1 })
