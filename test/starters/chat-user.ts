@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
-import type { Browser } from '../browser/chromium.ts'
+import { type Browser, storedText } from '../browser/chromium.ts'
 
 export const PATIENCE = { timeout: 90_000 }
 
@@ -106,16 +106,6 @@ export class ChatUser {
 
   /** All that this browser's IndexedDB holds, as text. */
   stored(): Promise<string> {
-    return this.page.evaluate(`(async () => {
-      const answer = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
-      const rows = []
-      for (const { name } of await indexedDB.databases()) {
-        const database = await answer(indexedDB.open(name))
-        for (const table of database.objectStoreNames)
-          rows.push(await answer(database.transaction(table).objectStore(table).getAll()))
-        database.close()
-      }
-      return JSON.stringify(rows, (_, value) => (typeof value === 'bigint' ? String(value) : value))
-    })()`)
+    return storedText(this.page)
   }
 }

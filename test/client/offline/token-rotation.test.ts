@@ -165,7 +165,7 @@ test('a write that a full device can not move is counted, and any tab delivers i
   await expect.poll(() => arrived).toEqual(['sales/1', 'sales/2', 'sales/3'])
 })
 
-test("a device that had no room for a token's user stores that with the next write, which so keeps its turn", async () => {
+test("writes stay in order if a full device stores a token's user only with the next write", async () => {
   const { node, quota, device, arrived } = await rotated('sales/1')
   quota.bytes = 0
   const { held, WebSocket } = stalling()

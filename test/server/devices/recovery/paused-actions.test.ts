@@ -24,13 +24,17 @@ async function restored(options: ServerOptions) {
   return node
 }
 
-/** Never offers its copies. */
-class Stalling extends WebSocket {
-  static offers = 0
-  override send(text: string): void {
-    if (text.includes('"path":"offer"')) Stalling.offers++
-    else super.send(text)
+/** Connects a device whose offers never arrive. Resolves once it has begun to compare. */
+async function startComparing(device: ReturnType<typeof tablet>, node: LoneNode) {
+  const offers: string[] = []
+  class Stalling extends WebSocket {
+    override send(text: string): void {
+      if (text.includes('"path":"offer"')) offers.push(text)
+      else super.send(text)
+    }
   }
+  await device.start(node, { WebSocket: Stalling })
+  await expect.poll(() => offers).toHaveLength(1)
 }
 
 test('a resume waits for the known devices, and for the recovery of their copies', async () => {
@@ -49,8 +53,7 @@ test('a resume waits for a device that has connected, and has yet to report its 
   const { node, ada, bob, restore } = await bookedAfterBackup()
   await restore()
   await bob.start(node)
-  await ada.start(node, { WebSocket: Stalling })
-  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
+  await startComparing(ada, node)
   expect(await resume(node)).toMatchObject(refused(/A device is still comparing/))
 })
 
@@ -67,9 +70,7 @@ test('the device of an anonymous visitor does not hold up a resume', async () =>
   for (const device of [reporting, comparing]) await device.visit(node)
   await restore()
   expect((await reporting.visit(node)).sync.state.setAside).toBe(1)
-  Stalling.offers = 0
-  await comparing.start(node, { WebSocket: Stalling })
-  await expect.poll(() => Stalling.offers).toBe(1)
+  await startComparing(comparing, node)
   expect(await resume(node)).toMatchObject(said(0, /run again/))
 })
 
