@@ -21,7 +21,7 @@ export interface ListedDevice {
   readonly appVersion: string | null
   readonly connected: boolean
   readonly lastSeenMs: number
-  /** Set if the node was restored from a backup, and the device has not connected since. */
+  /** Set if the node was restored from a backup, and the device has not compared its entries since. */
   readonly unseenSinceRestore?: true
   /** The number of refused writes that it keeps. */
   readonly refused: number

@@ -56,6 +56,12 @@ export class DeviceList {
     if (ids.length > 0) this.#schedule()
   }
 
+  /** Ends the wait for the socket's device after a restore. */
+  markSeen(socket: object): void {
+    const device = this.#sockets.get(socket)?.device
+    if (device !== undefined && this.#records.markSeen(device)) this.#schedule()
+  }
+
   closed(socket: object): void {
     const device = this.#sockets.get(socket)?.device
     this.#sockets.delete(socket)

@@ -33,7 +33,7 @@ interface Row {
   savedMs: number
 }
 
-/** Marks all devices of a store that was just restored. A device's next report replaces its row, and so the mark. */
+/** Marks all devices of a store that was just restored. A device loses the mark once it has reported its copies. */
 export async function markUnseen(store: Store): Promise<void> {
   const records = (await store.notes(RECORD.device)).map(({ name, value }) => {
     const row = JSON.parse(unpack(value) as string) as ListedDevice
@@ -75,12 +75,19 @@ export class DeviceRecords {
     return names.length > 0 ? { count: names.length, users } : undefined
   }
 
+  /** Adds or replaces a row, and keeps the mark of a restore. */
   put(device: string, owner: DeviceOwner): void {
-    const known = this.#rows.get(device)
-    if (known && JSON.stringify(known.owner) === JSON.stringify(owner)) return this.touch(device)
-    if (!known && this.#unsaved.size >= MAX_UNSAVED) return this.#noteDropped(this.nowMs)
-    this.#rows.set(device, { owner, lastSeenMs: this.nowMs, savedMs: 0 })
-    this.#unsaved.add(device)
+    const isUnseen = this.#rows.get(device)?.owner.unseenSinceRestore
+    this.#replace(device, isUnseen ? { ...owner, unseenSinceRestore: true } : owner)
+  }
+
+  /** Removes the mark of a restore. Returns false if there was none. */
+  markSeen(device: string): boolean {
+    const known = this.#rows.get(device)?.owner
+    if (!known?.unseenSinceRestore) return false
+    const { user, userName, appVersion } = known
+    this.#replace(device, { user, userName, appVersion })
+    return true
   }
 
   /** Updates only the time, since another connection of the device may have reported a newer version. */
@@ -124,6 +131,14 @@ export class DeviceRecords {
         throw error
       }
     })
+  }
+
+  #replace(device: string, owner: DeviceOwner): void {
+    const known = this.#rows.get(device)
+    if (known && JSON.stringify(known.owner) === JSON.stringify(owner)) return this.touch(device)
+    if (!known && this.#unsaved.size >= MAX_UNSAVED) return this.#noteDropped(this.nowMs)
+    this.#rows.set(device, { owner, lastSeenMs: this.nowMs, savedMs: 0 })
+    this.#unsaved.add(device)
   }
 
   async #refresh(): Promise<void> {

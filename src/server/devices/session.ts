@@ -34,6 +34,7 @@ export class DeviceSession {
   /** @throws SKERRY_LIVE_MESSAGE_INVALID */
   identify(report: string): void {
     this.#tables.list.note(this, this.#socket.principal, report)
+    this.#markSeenIfCompared()
   }
 
   /** @throws SKERRY_LIVE_MESSAGE_INVALID, or the store's error */
@@ -48,7 +49,7 @@ export class DeviceSession {
   recover(request: LiveRequest): Promise<string> | undefined {
     if (this.#isClosed) return undefined
     this.#channel ??= this.#tables.recovery.open(this.#socket)
-    return this.#channel.handle(request)
+    return this.#channel.handle(request).finally(() => this.#markSeenIfCompared())
   }
 
   /** Call it before each message to the client, which may show data of a newer position than the client knows. */
@@ -61,5 +62,10 @@ export class DeviceSession {
     this.#tables.list.closed(this)
     this.#channel?.close()
     this.#isClosed = true
+  }
+
+  /** A device that leaves before it has reported its copies may still have lost entries. */
+  #markSeenIfCompared(): void {
+    if (!this.#channel?.isComparing) this.#tables.list.markSeen(this)
   }
 }

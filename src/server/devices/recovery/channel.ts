@@ -46,7 +46,7 @@ interface Request {
 export class DeviceChannel {
   /** The id of the device's report, once it has subscribed. */
   device: string | undefined
-  /** True from the time that the device hears of a loss until it reports its copies. */
+  /** True from the device's subscription until the node knows all its positions, or has its report of copies. */
   isComparing = false
   readonly #parts: ChannelParts
   readonly #socket: DeviceSocket
@@ -131,6 +131,7 @@ export class DeviceChannel {
     const { device, positions } = subscriptionIn(data)
     this.#subscription = id
     this.device = this.#idOf(device)
+    this.isComparing = this.#mayReport
     if (this.#sent) {
       // A second subscription begins at the greeting's position too.
       this.#sent = this.#socket.position
@@ -144,7 +145,7 @@ export class DeviceChannel {
     const known = positions.map(
       (each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each)),
     )
-    this.isComparing = this.#mayReport && known.includes(false)
+    this.isComparing &&= known.includes(false)
     return JSON.stringify(known)
   }
 

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import type { ListedDevice } from '../../../../src/core/devices.ts'
 import type { ServerOptions } from '../../../../src/index.ts'
 import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
@@ -55,6 +56,25 @@ test('a resume waits for a device that has connected, and has yet to report its 
   await bob.start(node)
   await startComparing(ada, node)
   expect(await resume(node)).toMatchObject(refused(/A device is still comparing/))
+})
+
+test('a resume waits for a device that has left before it reported its copies', async () => {
+  const { node, ada, bob, restore } = await bookedAfterBackup()
+  const connectedUsers = async () => {
+    const { stdout } = await node.ask('devices', '--json')
+    const { devices } = JSON.parse(stdout) as { devices: ListedDevice[] }
+    return devices.filter((device) => device.connected).map(({ user }) => user)
+  }
+  await restore()
+  await bob.visit(node)
+  await startComparing(ada, node)
+  await expect.poll(connectedUsers).toContain('ada')
+  await ada.start()
+  await expect.poll(connectedUsers).toEqual(['bob'])
+  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
+
+  await ada.visit(node)
+  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
 })
 
 test('the device of an anonymous visitor does not hold up a resume', async () => {
