@@ -5,6 +5,7 @@ import type { Client, ClientError, ListOptions } from '../../src/client.ts'
 import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { connected } from '../client/connected.ts'
 import { NOWHERE, tablet } from '../client/offline/tablet.ts'
+import { later } from '../server/devices/recovery/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { firstSeed, runCount } from '../support/tiers.ts'
 
@@ -146,6 +147,7 @@ test('a window that reaches back only to an own write leaves a gap', async () =>
   await node.state.set('chat/0', 0)
   await client.list(GLOB)
   await node.state.set('chat/1', 1)
+  await later()
   await client.set('chat/2', 2)
   await client.sync.caughtUp()
   await node.state.set('chat/3', 3)
