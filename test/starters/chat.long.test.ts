@@ -128,9 +128,15 @@ test(
     await bob.texts('mark').toEqual(['99+'])
     await bob.openGroup('Crew')
     await bob.texts(MESSAGES).toEqual(numbers.slice(250))
+    let top = '250'
     for (const first of [50, 0]) {
       await bob.page.locator('.note').first().scrollIntoViewIfNeeded()
       await bob.texts(MESSAGES).toEqual(numbers.slice(first))
+      // The view must stay at the same message. At the top, it would load one window after the other.
+      const { y } = (await bob.page.getByText(top, { exact: true }).boundingBox())!
+      expect(y).toBeGreaterThan(0)
+      expect(y).toBeLessThan(700)
+      top = String(first)
     }
     await bob.shows('This is the start of the group.')
     await bob.say('w'.repeat(300))

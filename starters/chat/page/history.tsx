@@ -39,8 +39,8 @@ export function History({ group, latest, nameOf }: Props) {
   }
 
   function loadWhenSeen(element: HTMLElement | null) {
-    const observer = new IntersectionObserver(([{ isIntersecting }]) => {
-      if (isIntersecting) setLimit(limit + WINDOW)
+    const observer = new IntersectionObserver((changes) => {
+      if (changes.some((change) => change.isIntersecting)) setLimit(limit + WINDOW)
     })
     observer.observe(element!)
     return () => observer.disconnect()
