@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { tablet } from '../../../client/offline/tablet.ts'
-import { emptied, keep, later, LoneNode, said } from './scene.ts'
+import { tokenOf } from '../../../features/files/scene.ts'
+import { emptied, granting, keep, later, LoneNode, said } from './scene.ts'
 
 /** Connects a device, and cuts it off once it has stored and reported its copies. Resolves to its offers. */
 async function compareHalfway(device: ReturnType<typeof tablet>, node: LoneNode) {
@@ -56,4 +57,19 @@ test('a repeated comparison stores the latest edit of a copy', async () => {
   expect(second).not.toBe(first)
   const [announcement] = await compareHalfway(device, node)
   expect(editIn(announcement)).toBe(second)
+})
+
+test('a repeated comparison does not take an outdated token file for a revocation', async () => {
+  const current = await granting(keep)
+  const node = await LoneNode.open(current)
+  const device = tablet({ keep, token: tokenOf('ada') })
+  await node.state.set('notes/1', 'a day of work')
+  await device.visit(node)
+  await node.startEmpty()
+  await compareHalfway(device, node)
+  await node.startEmpty(await granting(['other/*']))
+  await device.visit(node, { keep: [] })
+  await node.start(node.data, current)
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(0, /1 added/))
 })

@@ -3,14 +3,7 @@ import { tablet } from '../../../client/offline/tablet.ts'
 import { append, GLOB, textAt } from '../../../client/yjs/editor.ts'
 import { stored, tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
-import { EVERY_VERB, keep, LoneNode, said } from './scene.ts'
-
-const granting = async (paths: string[], verbs = ['read', 'write']) => ({
-  tokenFile: await tokenFileOf({
-    boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
-    ada: [{ verbs, paths }],
-  }),
-})
+import { EVERY_VERB, granting, keep, LoneNode, said } from './scene.ts'
 
 test('copies from an empty start outlast a restore with an outdated token file', async () => {
   const current = await granting(keep)

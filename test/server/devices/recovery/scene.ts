@@ -11,6 +11,7 @@ import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
+import { tokenFileOf } from '../../../rules/caller.ts'
 import { runningNode } from '../../running.ts'
 
 /** One node on SQLite, and its operator. With tokens, the operator is `boss`. */
@@ -94,6 +95,11 @@ export async function later(): Promise<void> {
 }
 
 export const EVERY_VERB = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+
+/** The options of a node on which Ada has permissions for these paths. */
+export const granting = async (paths: string[], verbs = ['read', 'write']) => ({
+  tokenFile: await tokenFileOf({ boss: EVERY_VERB, ada: [{ verbs, paths }] }),
+})
 
 /** Returns a write filter that gives each new entry its author, and a number that no other call gets. */
 export function stamping(keepsRecovered = false): NonNullable<Filter<Stamped>['write']> {
