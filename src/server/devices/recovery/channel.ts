@@ -46,7 +46,7 @@ interface Request {
 export class DeviceChannel {
   /** The id of the device's report, once it has subscribed. */
   device: string | undefined
-  /** True from the device's subscription until the node knows all its positions, or has its report of copies. */
+  /** True from the device's subscription until the node knows all its positions, or has stored its report of copies. */
   isComparing = false
   readonly #parts: ChannelParts
   readonly #socket: DeviceSocket
@@ -189,9 +189,15 @@ export class DeviceChannel {
     }
     this.#conflicts = this.#revoked = this.#foreign = 0
     // A full disk must not keep the device from reading.
-    if (this.#mayReport) await reports.note(report).catch(failed)
+    let isStored = true
+    if (this.#mayReport)
+      await reports.note(report).catch((error: unknown) => {
+        isStored = false
+        failed(error)
+      })
     if (this.#mayReport && revoked.count > 0) await reports.note(revoked).catch(failed)
-    this.isComparing = false
+    // A resume counts only the stored reports.
+    this.isComparing = !isStored && report.count > 0
     if (this.#asked?.ticket === version) this.#endAsking(true)
     return 'null'
   }

@@ -77,6 +77,19 @@ test('a resume waits for a device that has left before it reported its copies', 
   await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
 })
 
+test('a resume waits for a device whose report the node has failed to store', async () => {
+  const { node, ada, bob, restore } = await bookedAfterBackup()
+  await restore()
+  await bob.visit(node)
+  const saving = vi.spyOn(node.server.store, 'saveNotes').mockRejectedValue(new Error('disk full'))
+  expect((await ada.visit(node)).sync.state.setAside).toBe(1)
+  saving.mockRestore()
+  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
+
+  await ada.visit(node)
+  await expect.poll(() => resume(node)).toMatchObject(refused(/paused. Devices .* aside. Recover/))
+})
+
 test('the device of an anonymous visitor does not hold up a resume', async () => {
   const tokenFile = await tokenFileOf({})
   const tokens = [{ name: 'boss', token: tokenOf('boss'), rights: EVERY_VERB }]
