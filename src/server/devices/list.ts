@@ -51,15 +51,19 @@ export class DeviceList {
     const owner = { user, userName: userName === user ? undefined : userName, appVersion }
     // A report may be parsed after its socket has closed.
     if (this.#sockets.has(socket)) this.#sockets.set(socket, { device, owner })
-    for (const other of ids) if (other !== device) this.#records.remove(other)
-    if (device !== undefined) this.#records.put(device, owner)
-    if (ids.length > 0) this.#schedule()
+    this.#whenCurrent(() => {
+      for (const other of ids) if (other !== device) this.#records.remove(other)
+      if (device !== undefined) this.#records.put(device, owner)
+      if (ids.length > 0) this.#schedule()
+    })
   }
 
   /** Ends the wait for the socket's device after a restore. */
   markSeen(socket: object): void {
     const device = this.#sockets.get(socket)?.device
-    if (device !== undefined && this.#records.markSeen(device)) this.#schedule()
+    this.#whenCurrent(() => {
+      if (device !== undefined && this.#records.markSeen(device)) this.#schedule()
+    })
   }
 
   closed(socket: object): void {
@@ -110,6 +114,12 @@ export class DeviceList {
     this.#cancelSave?.()
     this.#cancelTouch?.()
     return this.#records.save().catch(this.#failed)
+  }
+
+  /** A server of a shared store may run through a restore. It must read the marks before it changes a row. */
+  #whenCurrent(change: () => void): void {
+    if (this.#records.isOutdated) this.#records.read().then(change).catch(this.#failed)
+    else change()
   }
 
   #touchConnected(): void {

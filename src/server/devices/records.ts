@@ -51,10 +51,13 @@ export class DeviceRecords {
   readonly #rows = new Map<string, Row>()
   #unsaved = new Set<string>()
   #loadedMs: number | undefined
+  /** The store's epoch to which the rows belong. */
+  #epoch: string
 
   constructor(store: Store, env: Env) {
     this.#store = store
     this.#env = env
+    this.#epoch = store.epoch
   }
 
   get nowMs(): number {
@@ -63,6 +66,11 @@ export class DeviceRecords {
 
   get hasUnsaved(): boolean {
     return this.#unsaved.size > 0
+  }
+
+  /** True if a backup may have replaced the store since the last read, so that the rows lack its marks. */
+  get isOutdated(): boolean {
+    return this.#epoch !== this.#store.epoch
   }
 
   /** Counts only the rows that have been read. */
@@ -143,11 +151,13 @@ export class DeviceRecords {
 
   async #refresh(): Promise<void> {
     const ageMs = this.#env.monotonicMs() - (this.#loadedMs ?? -Infinity)
-    if (ageMs >= (this.#store.lead ? RELOAD_MS : Infinity)) await this.#load()
+    if (this.isOutdated || ageMs >= (this.#store.lead ? RELOAD_MS : Infinity)) await this.#load()
     this.#dropExcess()
   }
 
   async #load(): Promise<void> {
+    const { epoch } = this.#store
+    const { isOutdated } = this
     const records = await this.#store.notes(RECORD.device)
     const stored = new Set<string>()
     for (const { name, value } of records) {
@@ -156,13 +166,14 @@ export class DeviceRecords {
       const own = this.#rows.get(key)
       stored.add(key)
       if (key === DROPPED) this.droppedUntilMs = Math.max(savedMs, this.droppedUntilMs ?? 0)
-      // A row that was only touched here takes the version that another server has saved.
-      else if (!this.#unsaved.has(key) || own?.savedMs)
+      // A row that was only touched here takes the version that another server has saved, as do all after a restore.
+      else if (!this.#unsaved.has(key) || own?.savedMs || (own && isOutdated))
         this.#rows.set(key, { owner, savedMs, lastSeenMs: Math.max(savedMs, own?.lastSeenMs ?? 0) })
     }
     for (const key of this.#rows.keys())
       if (!stored.has(key) && !this.#unsaved.has(key)) this.#rows.delete(key)
     this.#loadedMs = this.#env.monotonicMs()
+    this.#epoch = epoch
   }
 
   #dropExcess(): void {

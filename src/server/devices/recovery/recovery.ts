@@ -82,7 +82,7 @@ export class DeviceRecovery {
     }
     this.#devices = devices
     this.#isAlone = isAlone
-    let mayHaveUnseen = true
+    let isFirst = true
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
       if (store.available === false) return
       try {
@@ -90,8 +90,8 @@ export class DeviceRecovery {
         this.#hasStarts = true
         await reports.load()
         await parts.state.parts.pause?.refresh()
-        if (mayHaveUnseen && starts.isRestored) await devices.read()
-        mayHaveUnseen = devices.unseen !== undefined
+        if (devices.unseen || (isFirst && starts.isRestored)) await devices.read()
+        isFirst = false
         // Only a shared store has other writers.
         if (store.lead === undefined) void this.#loading.stop()
       } catch (error) {
