@@ -83,9 +83,9 @@ test('a resume waits for a device whose report the node has failed to store', as
   await bob.visit(node)
   const saving = vi.spyOn(node.server.store, 'saveNotes').mockRejectedValue(new Error('disk full'))
   expect((await ada.visit(node)).sync.state.setAside).toBe(1)
-  saving.mockRestore()
   expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
 
+  saving.mockRestore()
   await ada.visit(node)
   await expect.poll(() => resume(node)).toMatchObject(refused(/paused. Devices .* aside. Recover/))
 })
