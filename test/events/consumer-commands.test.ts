@@ -102,7 +102,7 @@ test.each([
 ])('%o is refused at the start', async (more, says) => {
   const { url, secretFile } = (await receiver()).hook
   const consumers = { billing: { url, secretFile, ...more } }
-  const error = await createServer({ consumers }).catch(String)
+  const error = await createServer({ memory: true, consumers }).catch(String)
   expect(error).toContain(says)
   expect(error).not.toContain('hunter2')
 })
