@@ -16,7 +16,9 @@ test('a device that stays connected through a restore of the database brings its
   await copyStore(postgres.url, backup, name)
   await expect.poll(() => answerOf(node, 'other/1', '1')).toBe('200')
   await expect.poll(() => client.sync.state).toMatchObject({ setAside: 1, online: true })
-  expect(await run(['recover', '--devices', '--url', node.url])).toMatchObject({ code: 0 })
+  // The store begins a new epoch shortly after the loss, which disconnects the device once more.
+  const recovery = await run(['recover', '--devices', '--wait', '--url', node.url])
+  expect(recovery).toMatchObject({ code: 0 })
   expect(await dataOf(node, 'notes/*')).toEqual({ 'notes/1': 'in the backup', 'notes/2': 'lost' })
 })
 
