@@ -146,15 +146,19 @@ test("the device's copy loads though the node has refused the token first", asyn
   const device = tablet({ token: ADA, storage })
   await append(await device.visit(await nodeFor('ada')), 'saved')
   const node = await nodeFor('bob')
-  let release!: () => void
-  const refused = new Promise<void>((resolve) => (release = resolve))
-  const client = await device.start(node, { storage: (name) => refused.then(() => storage(name)) })
-  client.watch(GLOB, () => undefined, release)
-  expect((await open(client)).read()).toBe('saved')
-  for (const offline of [true, false])
-    await expect(open(connected(node.url, { token: ADA, offline }))).rejects.toMatchObject({
-      status: 401,
+  // A storage that opens first would load the document as if the node were out of reach.
+  const openAfterRefusal = async (openStorage: typeof storage) => {
+    let release!: () => void
+    const refused = new Promise<void>((resolve) => (release = resolve))
+    const client = await device.start(node, {
+      storage: (name) => refused.then(() => openStorage(name)),
     })
+    client.watch(GLOB, () => undefined, release)
+    return open(client)
+  }
+  expect((await openAfterRefusal(storage)).read()).toBe('saved')
+  await expect(openAfterRefusal(memoryStorage())).rejects.toMatchObject({ status: 401 })
+  await expect(open(connected(node.url, { token: ADA }))).rejects.toMatchObject({ status: 401 })
 })
 
 test('a user who may not read is refused, and one who may not delete tries no compaction', async () => {
