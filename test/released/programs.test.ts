@@ -173,7 +173,7 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
     const loop = (async () => {
       for await (const entry of client.watch('loop')) await ensure('loop', entry)
     })().catch((error: { code?: string }) => {
-      // If a check of the empty token is under way when the line heals, its refusal ends the loop.
+      // The node may answer a pending check of the empty token once it is reachable again, which ends the loop.
       if (error.code !== 'SKERRY_UNAUTHENTICATED') throw error
     })
     await expect.poll(() => seen.size).toBe(paths.length)
