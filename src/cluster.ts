@@ -8,7 +8,7 @@ export type { JoinInput, Member, MemberInput, MemberStatus } from './cluster/mem
 export type { SavedRoster } from './cluster/view/roster.ts'
 export type { ProbeFetch, ProbeOptions } from './cluster/health/http-prober.ts'
 export type { ProbeResult } from './cluster/health/prober.ts'
-export type { RedisOptions } from './features/redis/connection.ts'
+export type { RedisOptions } from './cluster/redis/connection.ts'
 export type { Registry } from './cluster/registry/registry.ts'
 export type { RingAlgorithm, RingOptions } from './cluster/ring/create.ts'
 export type { Ring, RingNode } from './cluster/ring/ring.ts'

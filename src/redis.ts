@@ -3,6 +3,6 @@
  * @module
  */
 export { redisStore } from './features/redis/server/create.ts'
-export type { RedisOptions } from './features/redis/connection.ts'
+export type { RedisOptions } from './cluster/redis/connection.ts'
 export type { RedisStoreOptions } from './features/redis/store/options.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'

@@ -1,7 +1,7 @@
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { RedisRegistry } from '../../src/cluster/redis/registry.ts'
-import type { RedisOptions } from '../../src/features/redis/connection.ts'
+import type { RedisOptions } from '../../src/cluster/redis/connection.ts'
 import type { Registry } from '../../src/cluster/registry/registry.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import { RedisServer, whyNoRedis } from '../support/redis-server.ts'

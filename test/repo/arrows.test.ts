@@ -10,6 +10,7 @@ const PARTS = ['cluster', 'events', ...FEATURES]
 /** The features that a feature may import. */
 const NEEDS: Record<string, readonly string[]> = {
   dashboard: ['status'],
+  redis: ['cluster'],
   rollouts: ['status'],
 }
 
@@ -24,7 +25,7 @@ const arrows: Record<string, readonly string[]> = {
   state: ['store', 'core'],
   sync: ['state', 'store', 'core'],
   server: ['sync', 'state', 'store', 'runtime', 'core'],
-  cluster: ['postgres', 'redis', 'sync', 'state', 'store', 'runtime', 'core'],
+  cluster: ['postgres', 'sync', 'state', 'store', 'runtime', 'core'],
   events: ['cluster', 'sync', 'state', 'store', 'runtime', 'core'],
   assembly: ['server', 'state', 'store', 'runtime', 'core'],
   client: ['core'],

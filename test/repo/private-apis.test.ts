@@ -6,7 +6,7 @@ const USES = [
   {
     dependency: 'ioredis',
     tried: '>=6.0.0 <6.3.0',
-    file: 'src/features/redis/sentinel.ts',
+    file: 'src/cluster/redis/sentinel.ts',
     sign: /connectToSentinel|resolveMaster/,
     test: 'test/features/redis/connection.long.test.ts',
   },

@@ -27,9 +27,9 @@ import {
   isRefusal,
   mastersOf,
   subscribe,
-} from '../../features/redis/connection.ts'
-import { FailoverWarning } from '../../features/redis/failover.ts'
-import type { ChainableCommander, Client, RedisOptions } from '../../features/redis/connection.ts'
+} from './connection.ts'
+import { FailoverWarning } from './failover.ts'
+import type { ChainableCommander, Client, RedisOptions } from './connection.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
 
@@ -87,7 +87,7 @@ export class RedisRegistry implements Registry {
 
   async open(slots: number): Promise<void> {
     const { timeoutMs } = this.#options
-    const { newClient } = await import('../../features/redis/driver.ts')
+    const { newClient } = await import('./driver.ts')
     const clients = (this.#clients ??= this.#prepared(
       newClient(this.#options),
       newClient(this.#options),

@@ -3,7 +3,7 @@
  * implementation, `RegistryState`, and pass the same tests. No script iterates over all members or work keys.
  */
 
-import { UNSAFE_FAILOVER } from '../../features/redis/failover.ts'
+import { UNSAFE_FAILOVER } from './failover.ts'
 
 /** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = [

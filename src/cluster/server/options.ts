@@ -1,7 +1,7 @@
 import { resolveClusterOptions } from '../options.ts'
 import type { ClusterOptions, ResolvedClusterOptions } from '../options.ts'
 import type { ProbeOptions } from '../health/http-prober.ts'
-import type { RedisOptions } from '../../features/redis/connection.ts'
+import type { RedisOptions } from '../redis/connection.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { assertRegistryUrl } from './registries.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Client } from '../../../src/features/redis/connection.ts'
-import { newClient } from '../../../src/features/redis/driver.ts'
+import type { Client } from '../../../src/cluster/redis/connection.ts'
+import { newClient } from '../../../src/cluster/redis/driver.ts'
 import { BulkConnection } from '../../../src/features/redis/store/bulk-connection.ts'
 import { sharedRedis, soon } from './scene.ts'
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
-import type { RedisOptions } from '../../../src/features/redis/connection.ts'
+import type { RedisOptions } from '../../../src/cluster/redis/connection.ts'
 import { freePort } from '../../support/free-port.ts'
 import { RedisServer, until } from '../../support/redis-server.ts'
 

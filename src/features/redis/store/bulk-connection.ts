@@ -1,4 +1,4 @@
-import { type Client, connect, isRefusal } from '../connection.ts'
+import { type Client, connect, isRefusal } from '../../../cluster/redis/connection.ts'
 
 /** The time without a command after which the connection is closed. A gateway could otherwise drop it unnoticed. */
 const IDLE_MS = 30_000

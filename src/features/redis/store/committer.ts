@@ -10,7 +10,7 @@ import type { GroupContext } from '../../../store/commit/group-context.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
-import { isRefusal } from '../connection.ts'
+import { isRefusal } from '../../../cluster/redis/connection.ts'
 import {
   type Accepted,
   type Attempt,

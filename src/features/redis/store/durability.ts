@@ -1,5 +1,5 @@
 import { messageOf, skerryError } from '../../../core/errors.ts'
-import { type Client, isRefusal, mastersOf } from '../connection.ts'
+import { type Client, isRefusal, mastersOf } from '../../../cluster/redis/connection.ts'
 
 /** The Redis settings that keep acknowledged writes through a power cut. */
 const REQUIRED: ReadonlyMap<string, (value: string) => boolean> = new Map([

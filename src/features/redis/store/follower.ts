@@ -1,5 +1,5 @@
-import { type Client, connect, subscribe } from '../connection.ts'
-import { newClient } from '../driver.ts'
+import { type Client, connect, subscribe } from '../../../cluster/redis/connection.ts'
+import { newClient } from '../../../cluster/redis/driver.ts'
 import type { Env } from '../../../core/env.ts'
 import type { CommitListener, Delay } from '../../../store/entry-store.ts'
 import { Feed } from '../../../store/feed/feed.ts'

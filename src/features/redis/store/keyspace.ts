@@ -1,6 +1,6 @@
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { channelOf, type Client, connect, isRefusal } from '../connection.ts'
+import { channelOf, type Client, connect, isRefusal } from '../../../cluster/redis/connection.ts'
 import { FairSemaphore } from '../../../core/fair-semaphore.ts'
 import type { EngineItem, EngineRange } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'

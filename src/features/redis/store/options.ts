@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import type { RedisOptions } from '../connection.ts'
+import type { RedisOptions } from '../../../cluster/redis/connection.ts'
 
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
   /** The store's name. All servers that use the same name share their data, and act as one node. Default `default`. */

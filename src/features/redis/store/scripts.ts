@@ -4,9 +4,9 @@
  */
 
 import { TIMESTAMP_DIGITS } from '../../../store/layout.ts'
-import type { Client, RedisOptions } from '../connection.ts'
-import { newClient } from '../driver.ts'
-import { UNSAFE_FAILOVER } from '../failover.ts'
+import type { Client, RedisOptions } from '../../../cluster/redis/connection.ts'
+import { newClient } from '../../../cluster/redis/driver.ts'
+import { UNSAFE_FAILOVER } from '../../../cluster/redis/failover.ts'
 import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
 
 /** The Redis keys that every script receives, in this order. */
