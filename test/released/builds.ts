@@ -21,6 +21,7 @@ export const RELEASES = [
   '5e9ff9c4',
   '4de540a1',
   'c3c8d1a7',
+  'abd2df5e',
 ] as const
 
 /** A release from 0.2.0 on. */
@@ -48,9 +49,9 @@ export async function releasedClient(commit: LaterRelease = 'af1b43ed') {
   return (await import(`${folder}/client-${commit}.mjs`)) as typeof client
 }
 
-/** Loads `skerry/account` of 0.7.0, the first release that has it. */
+/** Loads `skerry/account` of 0.8.0. */
 export async function releasedAccount() {
-  return (await import(`${folder}/account-c3c8d1a7.mjs`)) as typeof account
+  return (await import(`${folder}/account-abd2df5e.mjs`)) as typeof account
 }
 
 /** Loads `skerry/redis` of an earlier release. */
@@ -60,14 +61,14 @@ export async function releasedRedis(commit: (typeof RELEASES)[number]) {
 
 /** Loads `skerry/postgres` of 0.2.0, the first release that has it, or of one from 0.4.0 on. */
 export async function releasedPostgres(
-  commit: 'd35538e8' | 'f2f22282' | '5e9ff9c4' | '4de540a1' | 'c3c8d1a7' = 'd35538e8',
+  commit: 'd35538e8' | 'f2f22282' | '5e9ff9c4' | '4de540a1' | 'c3c8d1a7' | 'abd2df5e' = 'd35538e8',
 ) {
   return (await import(`${folder}/postgres-${commit}.mjs`)) as typeof postgres
 }
 
 /** Loads `skerry/cluster` of 0.2.0, or of a release from 0.5.0 on. */
 export async function releasedCluster(
-  commit: 'd35538e8' | '5e9ff9c4' | '4de540a1' | 'c3c8d1a7' = 'd35538e8',
+  commit: 'd35538e8' | '5e9ff9c4' | '4de540a1' | 'c3c8d1a7' | 'abd2df5e' = 'd35538e8',
 ) {
   return (await import(`${folder}/cluster-${commit}.mjs`)) as typeof cluster
 }

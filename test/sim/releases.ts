@@ -28,6 +28,7 @@ const EXPORTS: Readonly<Record<(typeof RELEASES)[number], string>> = {
   '5e9ff9c4': '',
   '4de540a1': '',
   c3c8d1a7: '',
+  abd2df5e: '',
 }
 
 /** The options of the office, and of its shops that run this version. */

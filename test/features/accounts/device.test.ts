@@ -149,12 +149,12 @@ test("impersonation leaves the user's data on the administrator's device", async
   expect(device.hasDiary('of Bob')).toBe(true)
 })
 
-test.each(['this version', '0.7.0'])(
+test.each(['this version', '0.8.0'])(
   "a guest's device with %s keeps its unsent writes when the guest signs up",
   async (version) => {
     const app = await startApp({ plugins: [anonymous({ onLinkAccount() {} })] }, SERVER)
-    const released = { ...(await releasedAccount()), ...(await releasedClient('c3c8d1a7')) }
-    const device = await deviceAt(app, version === '0.7.0' ? released : undefined)
+    const released = { ...(await releasedAccount()), ...(await releasedClient('abd2df5e')) }
+    const device = await deviceAt(app, version === '0.8.0' ? released : undefined)
     await device.account.signOut(refusal())
     await device.ada.must('sign-in/anonymous', {})
     await device.account.refresh()
