@@ -1,6 +1,8 @@
 import { CommanderError } from 'commander'
 import { debuglog } from 'node:util'
 import { messageOf, SkerryError } from '../core/errors.ts'
+import { isRemoved, removedError } from '../core/removed.ts'
+import { toOptionName } from './option-name.ts'
 
 export interface Failure {
   /** The exit code: 0 after help or version, 1 if the command failed, 2 for wrong usage. */
@@ -34,6 +36,9 @@ export function failureOf(thrown: unknown, command: string): Failure {
 function misuseOf({ exitCode, code, message }: CommanderError, command: string): Failure {
   if (exitCode === 0) return { exitCode }
   if (code === 'commander.help') return { exitCode: 2 }
+  const flag = /^error: unknown option '(--[\w-]+)/.exec(message)?.[1]
+  const removed = flag && [`${command} ${flag}`, toOptionName(flag)].find(isRemoved)
+  if (removed) return failureOf(removedError(removed, flag), command)
   const said = oneLine(message.replace(/^error: (command-)?/, '')).replace(/\.$/, '')
   return { exitCode: 2, line: `${codeOf(code)}${said}; see ${command} --help` }
 }

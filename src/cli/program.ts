@@ -8,9 +8,7 @@ import { writeErr } from './output.ts'
  * Runs the command named by the arguments. A failure becomes a line on stderr and the exit code.
  * @param main the entry file of the CLI
  */
-export async function runCommand(typed: readonly string[], main: string): Promise<void> {
-  // The short flag of earlier releases.
-  const args = typed.map((arg, at) => (at === 0 && arg === '-V' ? '-v' : arg))
+export async function runCommand(args: readonly string[], main: string): Promise<void> {
   const program = await commandLine(args, main)
   try {
     await program.parseAsync(args, { from: 'user' })

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../core/errors.ts'
+import { unknownOptionError } from '../core/removed.ts'
 import { isRecord } from '../core/value.ts'
 import { repeatedNames } from '../server/access/repeated-names.ts'
 import {
@@ -9,6 +10,7 @@ import {
   nestOptions,
   type Option,
 } from '../server/options/option.ts'
+import { toOptionName } from './option-name.ts'
 import { flagOf, flags, serveOptions, type Settings, variableOf } from './options.ts'
 import { decodedText } from './text.ts'
 
@@ -81,7 +83,7 @@ function fromEnvironment(env: NodeJS.ProcessEnv): Source {
   for (const [variable, raw] of Object.entries(env)) {
     if (!variable.startsWith('SKERRY_') || OTHER_VARIABLES.includes(variable)) continue
     const found = [...flags].find(([name]) => variableOf(name) === variable)
-    if (found === undefined) throw skerryError('OPTION_UNKNOWN', variable)
+    if (found === undefined) throw unknownOptionError(toOptionName(variable), variable)
     const [name, { kind }] = found
     texts[name] = kind.repeats ? partsOf(raw) : raw
   }

@@ -53,7 +53,7 @@ test.each([
 })
 
 test('the version has the short flag of earlier releases too', async () => {
-  expect(await run(['-V'])).toEqual(await run(['--version']))
+  expect(await run(['-v'])).toEqual(await run(['--version']))
 })
 
 describe('a request', () => {

@@ -159,6 +159,10 @@ export const serverErrors = {
     message: (name: string) =>
       `'${excerpt(name)}' is not an option; see --help or the documentation`,
   },
+  OPTION_REMOVED: {
+    status: 400,
+    message: (name: string, step: string) => `'${excerpt(name)}' was removed: ${step}`,
+  },
   OPTION_INVALID: {
     status: 400,
     message: (name: string, value: unknown, why: string) =>

@@ -1,4 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
+import { unknownOptionError } from '../../core/removed.ts'
 import type { Kind } from './kinds.ts'
 
 /** A node option. Its type, validation, flag, environment variable and documentation derive from this. */
@@ -66,7 +67,7 @@ export function checkOptions(table: Table, given: object, label = (name: string)
   const checked: Values = {}
   for (const [written, value] of Object.entries<unknown>({ ...given })) {
     const row = rows.find(([name, { flag }]) => name === written || flag === written)
-    if (row === undefined) throw skerryError('OPTION_UNKNOWN', label(written))
+    if (row === undefined) throw unknownOptionError(written, label(written))
     if (value === undefined) continue
     const [name, { kind, flag = name }] = row
     if (name in checked) {
