@@ -2,7 +2,7 @@ import type { Refer } from '../../src/sync/protocol/fields.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { PeerPermissions } from '../../src/sync/protocol/sharing.ts'
-import type { Hello, Message } from '../../src/sync/protocol/messages.ts'
+import { FEATURES, type Hello, type Message } from '../../src/sync/protocol/messages.ts'
 import { type Loop, LoopChannel, type LoopNode } from './loop.ts'
 
 /** How the peer played by hand introduces itself. */
@@ -18,6 +18,8 @@ export const hello: Hello = {
   clock: 1_767_225_600_000_000_000n,
   window: 1024 * 1024,
   previousEpochs: [],
+  parts: true,
+  features: FEATURES,
 }
 
 /** Where the hand peer's stream starts, and whether it takes up where it left off. */

@@ -5,7 +5,7 @@ import { PeerClock } from '../clock/peer-clock.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { Traffic } from '../peers/traffic.ts'
 import { FORMATS } from '../protocol/frame.ts'
-import { checkGreeting, greeting } from '../protocol/greeting.ts'
+import { checkGreeting, greeting, isOutdated } from '../protocol/greeting.ts'
 import { type Hello, isNodeMessage, type Message, type NodeMessage } from '../protocol/messages.ts'
 import type { Refill } from '../protocol/peering.ts'
 import {
@@ -36,6 +36,8 @@ export interface LinkHost extends WireHost, SessionHost {
   preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
+  /** Called before the link is refused because the peer's release is too old. */
+  metOutdated(link: Link, hello: Hello): void
   /**
    * Throws if this node is already connected to the same peer at another address. Must run as soon as the peer's
    * handshake arrives, before the peer drops the existing connection in favour of this one.
@@ -207,6 +209,10 @@ export class Link {
     const { nodes, rights } = this.#token
     if (nodes?.includes(hello.nodeId) === false) {
       throw skerryError('NODE_ID_FOREIGN', hello.nodeId)
+    }
+    if (isOutdated(hello)) {
+      this.#host.metOutdated(this, hello)
+      throw skerryError('PEER_OUTDATED', hello.nodeId, store.nodeId)
     }
     this.peer = hello
     this.#host.assertFirst(this)

@@ -1,0 +1,149 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import type { Server, ServerOptions } from '../../src/index.ts'
+import { diagnoseSync } from '../../src/sync/findings.ts'
+import { IN_MEMORY_LISTED_MS, MAX_REFUSED_PEERS } from '../../src/sync/fleet/refused-peers.ts'
+import { FEATURES, type Hello } from '../../src/sync/protocol/messages.ts'
+import { scratchDir } from '../cli/command.ts'
+import { releasedBuild } from '../released/builds.ts'
+import { runningNode } from '../server/running.ts'
+import { alone } from './alone.ts'
+import { HandPeer, hello } from './hand.ts'
+
+async function releasedNode(commit: '5e9ff9c4' | 'abd2df5e', options: ServerOptions) {
+  const node = await (await releasedBuild(commit)).createServer({ port: 0, ...options })
+  onTestFinished(() => node.close())
+  await node.listen()
+  return node
+}
+
+const onDisk = (id: string) => ({ id, memory: false, data: scratchDir() })
+const listPaths = async (node: Server) =>
+  (await node.state.list('sales/*')).map(({ path }) => path).sort()
+const listFindings = (node: Server) =>
+  node.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'outdated')
+const CAUSE = /SKERRY_PEER_OUTDATED node 'old' runs Skerry 0\.6\.0 or older.* upgrade 'old'/
+
+describe('a node of 0.5.0', () => {
+  test('is refused as a follower, shows the cause, and loses nothing by its upgrade', async () => {
+    const leader = await runningNode({ id: 'new' })
+    await leader.state.set('sales/new', {})
+    const options = { ...onDisk('old'), leader: leader.url }
+    const old = await releasedNode('5e9ff9c4', options)
+    await old.state.set('sales/old', {})
+    await expect.poll(() => old.status().sync.waiting[0]?.lastError).toMatch(CAUSE)
+    expect(listFindings(leader)).toMatchObject([{ node: 'old', urgency: 'now' }])
+    expect(listFindings(leader)[0]!.advice).toMatch(/away.*users who were removed.*withheld/)
+    expect(leader.status().sync.peers).toEqual([])
+    expect(await listPaths(leader)).toEqual(['sales/new'])
+    expect(await listPaths(old)).toEqual(['sales/old'])
+
+    await old.close()
+    for (const node of [await runningNode(options), leader])
+      await expect.poll(() => listPaths(node)).toEqual(['sales/new', 'sales/old'])
+    expect(listFindings(leader)).toEqual([])
+  })
+
+  test('is refused as a leader, and loses nothing by its upgrade', async () => {
+    const options = onDisk('old')
+    const old = await releasedNode('5e9ff9c4', options)
+    await old.state.set('sales/old', {})
+    const follower = await runningNode({ id: 'new', leader: old.url })
+    await follower.state.set('sales/new', {})
+    await expect
+      .poll(() => follower.status().sync.waiting[0]?.lastErrorCode)
+      .toBe('SKERRY_PEER_OUTDATED')
+    expect(listFindings(follower)).toMatchObject([{ node: 'old', urgency: 'now' }])
+    expect(old.status().sync.peers).toEqual([])
+    expect(await listPaths(follower)).toEqual(['sales/new'])
+    expect(await listPaths(old)).toEqual(['sales/old'])
+
+    const port = Number(new URL(old.url).port)
+    await old.close()
+    for (const node of [await runningNode({ ...options, port }), follower])
+      await expect.poll(() => listPaths(node)).toEqual(['sales/new', 'sales/old'])
+    expect(listFindings(follower)).toEqual([])
+  })
+})
+
+describe.each<[string, ServerOptions]>([
+  ['default options', {}],
+  ['a metered link', { metered: true, first: ['sales/*'] }],
+  ['neither compression nor files', { compress: 'never', maxFileBytes: 0 }],
+])('a node of 0.8.0 with %s', (_, options) => {
+  test.each(['leader', 'follower'])('syncs as a %s', async (role) => {
+    const startOld = (more: ServerOptions = {}) =>
+      releasedNode('abd2df5e', { memory: true, ...options, ...more })
+    const leader = await (role === 'leader' ? startOld() : runningNode())
+    const follower = await (role === 'leader' ? runningNode : startOld)({ leader: leader.url })
+    await leader.state.set('sales/1', {})
+    await follower.state.set('sales/2', {})
+    for (const node of [leader, follower])
+      await expect.poll(() => listPaths(node)).toEqual(['sales/1', 'sales/2'])
+  })
+})
+
+describe('the refusal', () => {
+  async function refusing() {
+    const scene = await alone()
+    const { loop, node } = scene
+    const dial = async (greeting: Partial<Hello> = {}) => {
+      const peer = new HandPeer(loop, node)
+      await peer.say({ ...hello, features: [], ...greeting })
+      return peer
+    }
+    const listNodes = () =>
+      diagnoseSync(node.sync.status())
+        .findings!.filter(({ kind }) => kind === 'outdated')
+        .map((finding) => finding.node)
+    return { ...scene, dial, listNodes }
+  }
+
+  test('follows if any one feature is missing, and is logged once for a process', async () => {
+    const { dial, told } = await refusing()
+    for (const missing of FEATURES) {
+      const peer = await dial({ features: FEATURES.filter((name) => name !== missing) })
+      expect(peer.bye, missing).toBe('SKERRY_PEER_OUTDATED')
+      expect(peer.all('hello')).toMatchObject([{ oldest: 1, newest: 2 }])
+      expect(peer.all('resume')).toEqual([])
+    }
+    expect(told('outdated')).toHaveLength(1)
+  })
+
+  test.each([true, false])('is listed until the peer is forgotten; known: %s', async (isKnown) => {
+    const { node, inStep, dial, listNodes, pass } = await refusing()
+    if (isKnown) await (await inStep()).hangUp()
+    await dial()
+    await pass(IN_MEMORY_LISTED_MS)
+    expect(listNodes()).toEqual(['peer'])
+    await node.sync.forget('peer')
+    await dial()
+    expect(listNodes()).toEqual([])
+    await dial({ run: 'restarted' })
+    expect(listNodes()).toEqual(['peer'])
+  })
+
+  test('ends when another node reports that the peer is forgotten', async () => {
+    const { node, inStep, dial, listNodes } = await refusing()
+    await dial()
+    const other = await inStep({ nodeId: 'other' })
+    await other.say({ kind: 'forget', nodes: [['peer', node.store.time()]] })
+    expect(listNodes()).toEqual([])
+  })
+
+  test('of a peer without a disk is listed only while it dials', async () => {
+    const { dial, listNodes, pass } = await refusing()
+    await dial({ durable: false })
+    expect(listNodes()).toEqual(['peer'])
+    await pass(IN_MEMORY_LISTED_MS)
+    expect(listNodes()).toEqual([])
+  })
+
+  test('of many peers is one finding, and only the latest are remembered', async () => {
+    const { node, dial, listNodes } = await refusing()
+    for (let n = 0; n <= MAX_REFUSED_PEERS; n++) await dial({ nodeId: `shop${n}` })
+    const peers = node.sync.status().outdated.map(({ peer }) => peer)
+    expect(peers).toHaveLength(MAX_REFUSED_PEERS)
+    expect(peers).not.toContain('shop0')
+    expect(listNodes()).toEqual(['node'])
+  })
+})
