@@ -108,7 +108,7 @@ function FilterPanel({ filter }: { filter: Filter }) {
           ['Functions', functions.length > 0 ? functions.join(', ') : undefined],
           ['Keeps at most', limit && countOf(limit)],
           ['For at most', limit?.maxAgeMs === undefined ? undefined : age(limit.maxAgeMs)],
-          ['Order', limit?.order],
+          ['Keeps the', limit?.keep],
           ['Lives for', ttlMs === undefined ? undefined : age(ttlMs)],
         ]}
       />

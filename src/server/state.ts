@@ -134,9 +134,5 @@ function warnOfPitfalls(options: ResolvedOptions): void {
       const message = `a limit or ttlMs on '${pattern}' deletes entries at the leader too; to remove them only here, use 'evict' (--evict) on a pushed pattern`
       warn(pattern, message)
     }
-    const { order, keep } = filter?.limit ?? {}
-    if (order !== 'asc' || keep !== undefined) continue
-    const message = `the limit of '${pattern}' has the order 'asc': it keeps the oldest entries and removes new ones; say keep: 'oldest' or keep: 'newest'`
-    warn(pattern, message)
   }
 }

@@ -52,7 +52,7 @@ test.each([
   expect([stderr, asked]).toEqual([expect.stringMatching(said), []])
 })
 
-test('the version has the short flag of earlier releases too', async () => {
+test('-v prints the version', async () => {
   expect(await run(['-v'])).toEqual(await run(['--version']))
 })
 

@@ -65,7 +65,7 @@ test('the node, what is watched, and the links have pages', async () => {
 })
 
 test('the page of filters shows all that each is made of, limits and ttl included', async () => {
-  const limit = { count: 3, maxAgeMs: 60_000, order: 'asc', keep: 'oldest' } as const
+  const limit = { count: 3, maxAgeMs: 60_000, keep: 'oldest' } as const
   const filters = {
     'log/*': { limit },
     'seats/*': { limit: { countOf: () => 4, cleanupIntervalMs: 50 }, write: () => undefined },

@@ -130,8 +130,6 @@ test('sleep time and uptime are passed through unchanged, and a very long timer 
 })
 
 test.each([
-  [{ filters: { 'a/*': { limit: { count: 1, order: 'asc' } } } }, ["'a/*' has the order 'asc'"]],
-  [{ filters: { 'a/*': { limit: { count: 1, order: 'asc', keep: 'oldest' } } } }, []],
   [{ filters: { 'a/*': { limit: { count: 1 } } } }, []],
   [{ openRead: ['a/*'] }, ["'openRead' has no effect"]],
   [{ openRead: ['a/*'], static: true }, []],

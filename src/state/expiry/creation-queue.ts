@@ -84,8 +84,7 @@ export class CreationQueue implements ExpiryQueue {
 
   /** Picks `count` entries to trim to the limit. Skips the oldest `expired` entries, which are deleted anyway. */
   #surplus(expired: number, count: number): Position[] {
-    const { keep, order } = this.#limit
-    const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'
+    const keepsOldest = this.#limit.keep === 'oldest'
     const surplus: Position[] = []
     let skipped = keepsOldest ? 0 : expired
     for (const [place] of this.#oldestFirst[keepsOldest ? 'entriesReversed' : 'entries']()) {

@@ -8,8 +8,6 @@ export interface Limit {
   readonly maxAgeMs?: number
   /** The entries to keep: the newest or the oldest, by creation time. The path breaks ties. Default `newest`. */
   readonly keep?: 'newest' | 'oldest'
-  /** @deprecated Use `keep`, which takes precedence. `desc` means `keep: 'newest'`, `asc` means `keep: 'oldest'`. */
-  readonly order?: 'asc' | 'desc'
   /** The minimum interval between sweeps for expired entries, in milliseconds. Default 10,000. */
   readonly cleanupIntervalMs?: number
 }

@@ -1,6 +1,7 @@
 import { compare } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
+import { removedError } from '../../core/removed.ts'
 import { isRecord } from '../../core/value.ts'
 import type { Filter, Filters } from './filters.ts'
 import type { Limit } from './limit.ts'
@@ -97,12 +98,12 @@ const limitChecks: Record<keyof Limit, Check> = {
   maxAgeMs: isWhole,
   keep: (value) =>
     value === 'newest' || value === 'oldest' ? undefined : 'it must be newest or oldest',
-  order: (value) => (value === 'asc' || value === 'desc' ? undefined : 'it must be asc or desc'),
   cleanupIntervalMs: isWhole,
 }
 
 function assertLimit(name: string, limit: unknown): void {
   if (!isRecord(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
+  if ('order' in limit) throw removedError('limit.order', `${name}.order`)
   assertParts(name, limit, limitChecks)
   const { count, countOf, maxAgeMs } = limit
   if (count === undefined && countOf === undefined && maxAgeMs === undefined) {

@@ -105,22 +105,19 @@ test.each<[Limit, string[]]>([
   [{ count: 1 }, ['log/2']],
   [{ count: 1, keep: 'newest' }, ['log/2']],
   [{ count: 1, keep: 'oldest' }, ['log/1']],
-  [{ count: 1, order: 'asc' }, ['log/1']],
-  [{ count: 1, order: 'asc', keep: 'newest' }, ['log/2']],
-  [{ count: 1, order: 'desc', keep: 'oldest' }, ['log/1']],
 ])('the limit %j keeps %j', async (limit, kept) => {
   const node = await limited(new Loop(), 'a', { 'log/*': { limit } })
   await fill(node, ['log/1', 'log/2'])
   await expect.poll(() => pathsOf(node, 'log/*')).toEqual(kept)
 })
 
-test('a limit keeps entries by its order, gets its size from countOf, and applies to existing entries', async () => {
+test('a limit keeps the oldest entries, gets its size from countOf, and applies to existing entries', async () => {
   const loop = new Loop()
   const node = await limited(loop, 'a', {})
   const paths = Array.from({ length: 1203 }, (_, n) => `seats/${String(n).padStart(4, '0')}`)
   await node.store.write(paths.map((path) => ({ path, decide: () => '1' })))
   let count = 4
-  const filters: Filters = { 'seats/*': { limit: { countOf: () => count, order: 'asc' } } }
+  const filters: Filters = { 'seats/*': { limit: { countOf: () => count, keep: 'oldest' } } }
   const { store, env } = node
   const failures: HookFailure[] = []
   const state = new State({
