@@ -6,7 +6,7 @@ import { WebSocket } from 'ws'
 import { connect } from '../../src/client.ts'
 import { createServer, restoreBackup } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
-import { releasedBuild, releasedClient } from './builds.ts'
+import { releasedClient } from './builds.ts'
 import { countingDirectory, expected } from './directory.ts'
 
 // Opens what the first build with counters stored, in format 4.
@@ -17,8 +17,8 @@ async function restored(): Promise<string> {
   return data
 }
 
-async function start(data: string, create = createServer) {
-  const node = await create({
+async function start(data: string) {
+  const node = await createServer({
     ...{ data, port: 0, tombstoneTtlMs: 3_155_760_000_000, history: { 'docs/*': 10 } },
     cluster: { name: 'shops', slots: 64 },
     events: { replicationFactor: 1, interval: 'P1D' },
@@ -48,10 +48,9 @@ test.each([
   expect((await node.state.add('counts/chair', { left: -1 })).data).toMatchObject({ left: 38 })
 })
 
-test.each(['this', 'that'])('its outbox counts once, on a node of %s release', async (which) => {
-  const create = which === 'this' ? createServer : (await releasedBuild('af1b43ed')).createServer
-  const node = await start(await countingDirectory('data'), create)
-  for (const open of [connect, (await releasedClient()).connect]) {
+test('its outbox counts once, also if a client of 0.8.0 delivers a copy', async () => {
+  const node = await start(await countingDirectory('data'))
+  for (const open of [connect, (await releasedClient('abd2df5e')).connect]) {
     const directory = await countingDirectory('till')
     const till = open(node.url, { WebSocket, offline: 'till', directory })
     onTestFinished(async () => void (await till.close()))

@@ -11,7 +11,7 @@ import { stopAt } from '../features/migrations/scene.ts'
 import { fileWith, receiver } from '../features/webhooks/receiver.ts'
 import { freePort } from '../support/free-port.ts'
 import { BACKUP_IDENTITY, ENCRYPTION, WEBHOOK_SECRET } from './5e9ff9c4/fake-keys.ts'
-import { releasedBuild, releasedClient } from './builds.ts'
+import { releasedClient } from './builds.ts'
 import { delivered, expectStoredFile, opened } from './devices.ts'
 import { countingDirectory, expected } from './directory.ts'
 import { CENTURY_MS, dataAt, expectFile, listening } from './stored.ts'
@@ -45,10 +45,13 @@ const DEPOT: ServerOptions = {
   },
 }
 
-async function depotOn(data: string, port = 0, create = createServer) {
+async function depotOn(data: string, port = 0) {
   const { hook, requests } = await receiver()
   const books = { path: 'sales/*', url: hook.url, secretFile: fileWith(WEBHOOK_SECRET) }
-  return { node: await listening(create({ ...DEPOT, data, port, webhooks: { books } })), requests }
+  return {
+    node: await listening(createServer({ ...DEPOT, data, port, webhooks: { books } })),
+    requests,
+  }
 }
 
 const storedData = () => countingDirectory('data', COMMIT)
@@ -129,12 +132,11 @@ describe.each([
 })
 
 test.each([
-  ['key', 'this release', 1, { key: () => new Uint8Array(32) }],
-  ['key', COMMIT, 1, { key: () => new Uint8Array(32) }],
-  ['passphrase', 'this release', 599, { passphrase: () => 'another passphrase' }],
+  ['key', 1, { key: () => new Uint8Array(32) }],
+  ['passphrase', 599, { passphrase: () => 'another passphrase' }],
 ] as const)(
-  'a tablet of 0.5.0 with a %s works offline, and delivers once to a node of %s',
-  async (kind, release, stop, wrong) => {
+  'a tablet of 0.5.0 with a %s works offline, and delivers once',
+  async (kind, stop, wrong) => {
     const [port, directory] = [await freePort(), await tabletFolder(kind)]
     const options = {
       offline: 'tablet',
@@ -153,10 +155,9 @@ test.each([
     await expectStoredFile(first, 'jobs/1')
     expect(first.sync.state).toMatchObject({ pending: 5, files: { unsent: 1 } })
 
-    const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer
-    const { node } = await depotOn(await storedData(), port, create)
+    const { node } = await depotOn(await storedData(), port)
     const copy = async () =>
-      opened((await releasedClient(COMMIT)).connect, port, {
+      opened((await releasedClient('abd2df5e')).connect, port, {
         ...options,
         directory: await tabletFolder(kind),
       })

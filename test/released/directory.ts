@@ -5,7 +5,6 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gunzipSync } from 'node:zlib'
 import { scratchDir } from '../cli/command.ts'
-import type { LaterRelease } from './builds.ts'
 
 const fixture = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 
@@ -34,24 +33,8 @@ export function expected(name: string, folder = ''): Promise<string> {
   return readFile(fixture(`${folder}expected${name}`), 'utf8')
 }
 
-type Archive =
-  | 'data'
-  | 'backup'
-  | 'till'
-  | 'phones'
-  | 'people'
-  | 'fleet'
-  | 'tablets'
-  | 'devices'
-  | 'trips'
-  | 'shop'
-  | 'meters'
-
 /** A copy of a folder that a release wrote, such as a data directory or a client's storage. By default in format 4. */
-export async function countingDirectory(
-  name: Archive,
-  commit: LaterRelease = 'af1b43ed',
-): Promise<string> {
+export async function countingDirectory(name: string, commit = 'af1b43ed'): Promise<string> {
   const parent = scratchDir()
   await promisify(execFile)('tar', ['xzf', fixture(`${commit}/${name}.tar.gz`), '-C', parent])
   return join(parent, name)

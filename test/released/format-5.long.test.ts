@@ -83,14 +83,9 @@ test.each(
     .toEqual(['feed-1', 'feed-2', 'feed-3'])
 })
 
-test.each([
-  ['this release', COMMIT],
-  ['this release', 'f2f22282'],
-  [COMMIT, COMMIT],
-] as const)(
-  'a till of d35538e8 works offline, and delivers its writes once to a node of %s on the data of %s',
-  async (release, storedBy) => {
-    const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer
+test.each(COMMITS)(
+  'a till of d35538e8 works offline, and delivers its writes once to a node on the data of %s',
+  async (storedBy) => {
     const port = await freePort()
     const open = async (by: typeof connect) => {
       const options = {
@@ -109,8 +104,11 @@ test.each([
       expect(await hashOfBlob(await first.files.get(path, file))).toBe(file.$file)
     }
 
-    const node = await shopOn(await countingDirectory('data', storedBy), create, { port })
-    for (const opened of [() => first, async () => open((await releasedClient(COMMIT)).connect)]) {
+    const node = await shopOn(await countingDirectory('data', storedBy), createServer, { port })
+    for (const opened of [
+      () => first,
+      async () => open((await releasedClient('abd2df5e')).connect),
+    ]) {
       const till = await opened()
       await expect.poll(() => till.sync.state).toMatchObject({ online: true, pending: 0 })
       await till.sync.caughtUp()
@@ -136,13 +134,13 @@ describe.each(COMMITS)('a PostgreSQL dump of %s', (commit) => {
   const expectedText = (name: string) => expected(name, `${commit}/`)
   const postgres = withPostgres()
 
-  test('opens together with its store, which a server of that release can still share', async () => {
+  test('opens together with its store, which a server of 0.8.0 can share', async () => {
     const url = await loaded(postgres, commit, 'store')
     const serve = (create: typeof createServer, store: typeof postgresStore) =>
       listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))
-    const { createServer: createOld } = await releasedBuild(commit)
-    const old = await serve(createOld, (await releasedPostgres(commit)).postgresStore)
+    const { createServer: createOld } = await releasedBuild('abd2df5e')
     const node = await serve(createServer, postgresStore)
+    const old = await serve(createOld, (await releasedPostgres('abd2df5e')).postgresStore)
     const exported = await expectedText('-postgres.ndjson')
     expect(lines(await textOf(node, EXPORTS[commit]))).toEqual(lines(exported))
     expect(dataIn(await textOf(node, 'history/docs/plan'))).toHaveLength(4)

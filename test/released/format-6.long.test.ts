@@ -8,7 +8,7 @@ import { run } from '../cli/in-process.ts'
 import { sqlDatabase } from '../client/offline/sql-database.ts'
 import { leaseMs, timeoutMs, withPostgres } from '../features/postgres/scene.ts'
 import { freePort } from '../support/free-port.ts'
-import { releasedBuild, releasedClient } from './builds.ts'
+import { releasedClient } from './builds.ts'
 import { delivered, expectStoredFile, opened } from './devices.ts'
 import { countingDirectory, expected } from './directory.ts'
 import {
@@ -139,7 +139,7 @@ test('a till of 0.3.0 works offline, and delivers its writes once', async () => 
   })
 
   const node = await storedNode(createServer, { port })
-  for (const next of [() => first, async () => open((await releasedClient('26987e77')).connect)]) {
+  for (const next of [() => first, async () => open((await releasedClient('abd2df5e')).connect)]) {
     const till = await next()
     await delivered(till)
     expect(await till.get('menu/3')).toBeNull()
@@ -150,13 +150,9 @@ test('a till of 0.3.0 works offline, and delivers its writes once', async () => 
   }
 })
 
-test.each([
-  ['directory', 'this release'],
-  ['sqlite', 'this release'],
-  ['sqlite', COMMIT],
-])(
-  'a phone of 0.4.0 with the storage %s works offline, and delivers once to a node of %s',
-  async (kind, release) => {
+test.each(['directory', 'sqlite'])(
+  'a phone of 0.4.0 with the storage %s works offline, and delivers once',
+  async (kind) => {
     const port = await freePort()
     const open = async (build: {
       connect: typeof connect
@@ -186,9 +182,8 @@ test.each([
       refused: [{ write: { path: `missing/${kind}` } }],
     })
 
-    const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer
-    const node = await storedNode(create, { port })
-    for (const next of [() => first, async () => open(await releasedClient(COMMIT))]) {
+    const node = await storedNode(createServer, { port })
+    for (const next of [() => first, async () => open(await releasedClient('abd2df5e'))]) {
       const phone = await next()
       await delivered(phone)
       expect(await openJobs(phone)).toEqual([1, 2, 4, 5])

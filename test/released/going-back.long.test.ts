@@ -7,33 +7,26 @@ import { NOWHERE } from '../client/offline/tablet.ts'
 import { releasedBuild, releasedClient } from './builds.ts'
 import { dataAt, listening } from './stored.ts'
 
-test.each([
-  ['0.5.0', '5e9ff9c4'],
-  ['0.6.0', '4de540a1'],
-  ['0.7.0', 'c3c8d1a7'],
-] as const)(
-  'a node and a device with unsent writes go back to %s, and are upgraded again',
-  async (_, commit) => {
-    const current = { createServer, connect }
-    const old = { ...(await releasedBuild(commit)), ...(await releasedClient(commit)) }
-    const data = scratchDir()
-    const options = { offline: 'till', directory: scratchDir(), keep: ['stock/*'], WebSocket }
+test('a node and a device with unsent writes go back to 0.8.0, and are upgraded again', async () => {
+  const current = { createServer, connect }
+  const old = { ...(await releasedBuild('abd2df5e')), ...(await releasedClient('abd2df5e')) }
+  const data = scratchDir()
+  const options = { offline: 'till', directory: scratchDir(), keep: ['stock/*'], WebSocket }
 
-    for (const [round, release] of [current, old, current].entries()) {
-      const node = await listening(release.createServer({ data, port: 0 }))
-      const online = release.connect(node.url, options)
-      if (round === 0) await online.set('stock/oil', { sold: 0, round })
-      await online.sync.caughtUp()
-      expect(await dataAt(node, 'stock/oil')).toEqual({ sold: round, round })
-      expect(online.sync.state.setAside ?? 0).toBe(0)
-      expect(await online.close()).toBe(0)
-      await node.close()
+  for (const [round, release] of [current, old, current].entries()) {
+    const node = await listening(release.createServer({ data, port: 0 }))
+    const online = release.connect(node.url, options)
+    if (round === 0) await online.set('stock/oil', { sold: 0, round })
+    await online.sync.caughtUp()
+    expect(await dataAt(node, 'stock/oil')).toEqual({ sold: round, round })
+    expect(online.sync.state.setAside ?? 0).toBe(0)
+    expect(await online.close()).toBe(0)
+    await node.close()
 
-      const offline = release.connect(NOWHERE, options)
-      expect((await offline.get('stock/oil'))?.data).toEqual({ sold: round, round })
-      await offline.add('stock/oil', { sold: 1 })
-      await offline.patch('stock/oil', { round: round + 1 })
-      expect(await offline.close()).toBe(2)
-    }
-  },
-)
+    const offline = release.connect(NOWHERE, options)
+    expect((await offline.get('stock/oil'))?.data).toEqual({ sold: round, round })
+    await offline.add('stock/oil', { sold: 1 })
+    await offline.patch('stock/oil', { round: round + 1 })
+    expect(await offline.close()).toBe(2)
+  }
+})

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest'
-import { directory } from '../server/directory.ts'
-import { runningNode } from '../server/running.ts'
-import { releasedBuild } from './builds.ts'
+import { createServer } from '../../src/index.ts'
+import { startClockAt } from './clock.ts'
+import { countingDirectory } from './directory.ts'
+import { COMMON, listening } from './stored.ts'
+
+/** A few minutes after 0.3.0 stored the keys, which expire. */
+const THEN_MS = Date.parse('2027-01-05T15:15Z')
 
 const sale = { op: 'push', path: 'sales/*', data: 1 }
 const at = (op: string, path: string) => ({ op, path, data: { n: 1 } })
@@ -14,6 +18,9 @@ const BATCHES = [
   [at('add', 'x/4')],
   [sale, at('add', 'x/5')],
 ]
+
+/** How 0.3.0 has answered their repetition: the status, and whether it was a replay. */
+const REPEATS = ['200 true', '200 true', '200 true', '200 true', '409 null']
 
 async function answersOf({ url }: { url: string }): Promise<string[]> {
   const answers: string[] = []
@@ -29,19 +36,10 @@ async function answersOf({ url }: { url: string }): Promise<string[]> {
 }
 
 test('batches under a key that 0.3.0 has stored are answered as it does, and write nothing', async () => {
-  const [{ createServer }, data] = [await releasedBuild('26987e77'), await directory()]
-  const old = await createServer({ data, port: 0 })
-  let repeats: string[]
-  try {
-    await old.listen()
-    for (const path of ['x/3', 'x/4', 'x/5']) await old.state.set(path, { n: 0 })
-    expect(await answersOf(old)).toEqual(BATCHES.map(() => '200 null'))
-    repeats = await answersOf(old)
-  } finally {
-    await old.close()
-  }
-  const node = await runningNode({ memory: false, data })
+  startClockAt(THEN_MS)
+  const data = await countingDirectory('batches', '26987e77')
+  const node = await listening(createServer({ ...COMMON, data }))
   const { seq } = node.store
-  for (let tries = 0; tries < 2; tries++) expect(await answersOf(node)).toEqual(repeats)
+  for (let tries = 0; tries < 2; tries++) expect(await answersOf(node)).toEqual(REPEATS)
   expect(node.store.seq).toBe(seq)
 })

@@ -15,7 +15,7 @@ export function changesOf<T>(write: BatchWrite<{ 'tasks/*': T }>) {
 `
 
 // The compiler spells out a type that no file exports. It must name any other, by one of the package's entry points.
-test('a library that infers the type of a patch can emit its declarations, as with 0.7.0', () => {
+test('a library that infers the type of a patch can emit its declarations', () => {
   const project = scratchDir()
   const installed = join(project, 'node_modules/skerry')
   const filter = (path: string) => path.endsWith('.d.ts') || statSync(path).isDirectory()

@@ -5,10 +5,10 @@ import { PATIENT_EVENTS } from '../server/running.ts'
 import { releasedBuild } from './builds.ts'
 import { listening } from './stored.ts'
 
-// Runs a shared consumer on members of 0.7.0 beside new ones, as during a rolling upgrade.
+// Runs a shared consumer on members of 0.8.0 beside new ones, as during a rolling upgrade.
 
 const SLOTS = 12
-/** More than one page of a new member, whose pages are longer than those of 0.7.0. */
+/** More than one page. */
 const BACKLOG = 2_000
 
 async function member(create: typeof createServer, id: string, registry?: string): Promise<Server> {
@@ -29,11 +29,11 @@ async function put({ events }: Server, count: number): Promise<string[]> {
   return batch.map(({ key }) => key)
 }
 
-test.each(['this release', '0.7.0'])(
+test.each(['this release', '0.8.0'])(
   'members of both releases share a consumer, and one takes over from another: %s keeps the registry',
   async (keeping) => {
-    const released = (await releasedBuild('c3c8d1a7')).createServer
-    const first = await member(keeping === '0.7.0' ? released : createServer, 'first')
+    const released = (await releasedBuild('abd2df5e')).createServer
+    const first = await member(keeping === '0.8.0' ? released : createServer, 'first')
     const earlier = await member(released, 'earlier', first.url)
     const current = await member(createServer, 'current', first.url)
     const nodes = [first, earlier, current]
@@ -56,7 +56,7 @@ test.each(['this release', '0.7.0'])(
     await expect.poll(() => handled.length).toBeGreaterThanOrEqual(keys.length)
     expect(handlers.size).toBe(nodes.length)
 
-    const leaving = keeping === '0.7.0' ? 2 : 1
+    const leaving = keeping === '0.8.0' ? 2 : 1
     await consumers[leaving]!.close()
     await workers[leaving]!.stop()
     keys.push(...(await put(current, 100)))
