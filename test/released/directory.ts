@@ -44,10 +44,3 @@ export async function countingDirectory(name: string, commit = 'af1b43ed'): Prom
 export async function unzipped(name: string): Promise<string> {
   return gunzipSync(await readFile(fixture(name))).toString()
 }
-
-/** A folder with the type declarations of a release. */
-export async function releasedTypes(commit: '4de540a1' | 'c3c8d1a7'): Promise<string> {
-  const folder = scratchDir()
-  await promisify(execFile)('tar', ['xzf', fixture(`${commit}/types.tar.gz`), '-C', folder])
-  return folder
-}

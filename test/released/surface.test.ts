@@ -7,31 +7,22 @@ import { compiler, read } from '../repo/sources.ts'
 
 const ts = compiler()
 
-// All that a release offered stays, if only as a deprecated alias.
-const surface: Record<string, string[]> = {}
-for (const file of [
-  'surface.json',
-  'af1b43ed/surface.json',
-  'd35538e8/surface.json',
-  '26987e77/surface.json',
-  'f2f22282/surface.json',
-  '5e9ff9c4/surface.json',
-  '4de540a1/surface.json',
-  'c3c8d1a7/surface.json',
-]) {
-  const offered = JSON.parse(read(`test/released/${file}`)) as typeof surface
-  for (const [kind, names] of Object.entries(offered))
-    surface[kind] = [...new Set([...(surface[kind] ?? []), ...names])]
-}
+// Lists all that 0.8.0 offered and this version lacks, so that nothing goes unnoticed. What its manual shows may go
+// only with an upgrade step in the changelog.
 
-const named = (kind: string) =>
-  Object.keys(surface)
-    .filter((name) => name.startsWith(kind))
-    .map((name) => [name.slice(kind.length), surface[name]!] as const)
+const readNames = (file: string) =>
+  JSON.parse(read(`test/released/abd2df5e/${file}.json`)) as Record<string, string[]>
+const surface = readNames('surface')
+const removed = readNames('removed')
 
-const missing = (released: readonly string[], offered: Iterable<string>) => {
+const listKinds = (prefix: string) => Object.keys(surface).filter((kind) => kind.startsWith(prefix))
+
+/** The members of a removed export go with it, and are not listed. */
+function expectOnlyListedRemovals(kind: string, offered: Iterable<string>): void {
   const names = new Set(offered)
-  return released.filter((name) => !names.has(name))
+  const missing = surface[kind]!.filter((name) => !names.has(name))
+  const outermost = missing.filter((name) => !missing.some((outer) => name.startsWith(`${outer}.`)))
+  expect.soft(outermost, kind).toEqual(removed[kind] ?? [])
 }
 
 let server: Server
@@ -49,9 +40,10 @@ afterAll(() => server?.close())
 
 const answer = async (path: string) => fetch(`${server.url}${path}`)
 
-test('every export of the package is there, with its members', { timeout: 300_000 }, () => {
-  const doors = named('door .').map(([path, released]) => {
-    return { file: `dist/src${path || '/index'}.d.ts`, released }
+test('the package has its exports with their members, except the listed ones', { timeout: 300_000 }, () => {
+  const doors = listKinds('door .').map((kind) => {
+    const path = kind.slice('door .'.length)
+    return { kind, file: `dist/src${path || '/index'}.d.ts` }
   })
   const host = { ...ts.sys, onUnRecoverableConfigFileDiagnostic: () => undefined }
   const options = ts.getParsedCommandLineOfConfigFile('tsconfig.json', {}, host)!.options
@@ -63,9 +55,10 @@ test('every export of the package is there, with its members', { timeout: 300_00
     files,
   )
   const checker = program.getTypeChecker()
-  for (const { file, released } of doors) {
-    const door = checker.getSymbolAtLocation(program.getSourceFile(file)!)!
-    const offered = checker.getExportsOfModule(door).flatMap((symbol) => {
+  for (const { kind, file } of doors) {
+    const source = program.getSourceFile(file)
+    const exported = source ? checker.getExportsOfModule(checker.getSymbolAtLocation(source)!) : []
+    const offered = exported.flatMap((symbol) => {
       const isAlias = (symbol.flags & ts.SymbolFlags.Alias) !== 0
       return [
         symbol.name,
@@ -74,7 +67,7 @@ test('every export of the package is there, with its members', { timeout: 300_00
         ),
       ]
     })
-    expect(missing(released, offered), file).toEqual([])
+    expectOnlyListedRemovals(kind, offered)
   }
 })
 
@@ -86,10 +79,11 @@ function membersOf(symbol: TypeScript.Symbol, checker: TypeScript.TypeChecker): 
   return [...properties.map(({ name }) => name), ...declared.map(String)]
 }
 
-test('every command takes the flags that it took', async () => {
+test('each command takes its flags, except the listed ones', async () => {
   const program = new Command('skerry').version('0.1.0')
   await addCommands(program, 'main.js', undefined)
-  for (const [name, released] of named('command ')) {
+  for (const kind of listKinds('command ')) {
+    const name = kind.slice('command '.length)
     // It hands its flags on to the simulator.
     if (name === 'sim') continue
     let command: Command | undefined = program
@@ -97,27 +91,27 @@ test('every command takes the flags that it took', async () => {
       command = command?.commands.find((each) => each.name() === word)
     }
     const offered = command?.options.map(({ long }) => long ?? '') ?? []
-    expect(missing(released, [...offered, '--help']), `skerry ${name}`).toEqual([])
+    expectOnlyListedRemovals(kind, [...offered, '--help'])
   }
 })
 
-test('every route, metric and field of the status is there', async () => {
+test('a node has its routes, metrics and status fields, except the listed ones', async () => {
   const { paths } = (await (await answer('/openapi.json')).json()) as {
     paths: Record<string, object>
   }
   const routes = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method} ${path}`),
   )
-  expect(missing(surface['routes']!, routes)).toEqual([])
+  expectOnlyListedRemovals('routes', routes)
 
   const metrics = Array.from(
     (await (await answer('/metrics')).text()).matchAll(/^# TYPE (\w+)/gm),
     ([, name]) => name!,
   )
-  expect(missing(surface['metrics']!, metrics)).toEqual([])
+  expectOnlyListedRemovals('metrics', metrics)
 
   const fields = fieldsOf(await (await answer('/_skerry/status')).json())
-  expect(missing(surface['status']!, fields)).toEqual([])
+  expectOnlyListedRemovals('status', fields)
 })
 
 /** The names of all fields, with nested ones in dot notation. */

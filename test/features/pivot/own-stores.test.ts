@@ -98,14 +98,14 @@ test.each(['leader', 'node'] as const)(
 )
 
 test.each([
-  ['0.5.0', 'users/*', 'users/ada'],
-  ['0.5.0', 'owner', 'owner'],
+  ['0.8.0', 'users/*', 'users/ada'],
+  ['0.8.0', 'owner', 'owner'],
   ['this release', 'owner', 'owner'],
 ])(
   'a follower of %s keeps its version under %s while that of its leader is not JSON',
   async (release, pattern, path) => {
     const build =
-      release === '0.5.0' ? await releasedBuild('5e9ff9c4') : { createServer, openStore }
+      release === '0.8.0' ? await releasedBuild('abd2df5e') : { createServer, openStore }
     const [store, copy] = [await openStore(), await build.openStore()]
     for (const each of [store, copy]) onTestFinished(() => each.close())
     const leader = await runningNode({ keys: [{ path: pattern, store }], logger: { ...silent } })
@@ -122,7 +122,7 @@ test.each([
     }
     expect(await copyAfter('1')).toBe('1')
     expect(await copyAfter('hash')).toBe('1')
-    if (release !== '0.5.0') expect(follower.pivot.status.leaders).toMatchObject([{ failures: 0 }])
+    expect(follower.pivot.status.leaders).toMatchObject([{ failures: 0 }])
     expect(await copyAfter('2')).toBe('2')
   },
 )
