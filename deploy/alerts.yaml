@@ -131,7 +131,7 @@ groups:
       # Findings without a rule of their own, and those of nodes that Prometheus may not reach.
       - alert: SkerryNeedsAttention
         expr: |
-          skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper|standby|dead-letters|webhook"}
+          skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|standby|dead-letters|webhook"}
             or max by (kind, peer) (skerry_findings{kind=~"disk-.*|damaged", peer!=""})
             or skerry_findings{from="", kind=~"clock|events"} == 2
             or (max by (kind, peer) (skerry_findings{from!="", kind!="no-rights"}) unless on (kind) skerry_findings{from=""})
@@ -168,14 +168,6 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} can not read a file of tokens, keys or certificates.'
           description: It keeps using the last version that it could read. The log names the file.
-
-      - alert: SkerryKeeperMissing
-        expr: max by (job) (skerry_cluster_keepers_missing) > 0
-        for: 2m
-        labels: { severity: page }
-        annotations:
-          summary: 'The registry lacks {{ $value }} of its keepers.'
-          description: Work stops without a majority. `skerry status --check` at a keeper names the missing ones.
 
       - alert: SkerryEventsUnderReplicated
         expr: skerry_events_under_replicated > 0

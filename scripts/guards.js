@@ -7,6 +7,14 @@ export const GUARDS = {
     files: ['src/state/writes/guard.ts'],
     tests: ['test/state/write-guard.test.ts'],
   },
+  registries: {
+    files: [
+      'src/cluster/registry-copy.ts',
+      'src/cluster/registry/former-keeper.ts',
+      'src/cli/cluster/stopped-registry.ts',
+    ],
+    tests: ['test/cluster/{copy-registry,former-keepers}.test.ts'],
+  },
   scans: {
     files: ['src/state/live/{shared-scans,router}.ts'],
     tests: ['test/state/shared-scans.test.ts'],

@@ -1,6 +1,7 @@
 import { type Command, Option as Flag } from 'commander'
 import { plugins } from '../assembly/plugins.ts'
 import { defaultText, type Option } from '../server/options/option.ts'
+import { parseRegistry } from './cluster/registry-flag.ts'
 import { COMMON_GROUP, flagOf, flags } from './options.ts'
 import { type Flags, resolveSettings } from './settings.ts'
 
@@ -28,6 +29,7 @@ function flagFor(name: string, option: Option): Flag {
   const { placeholder = '', repeats } = option.kind
   const flag = new Flag(`${flagOf(name)} ${placeholder}`.trim(), helpOf(option))
   if (repeats) flag.argParser((text, before: string[] = []) => [...before, text])
+  if (name === 'registry') flag.argParser(parseRegistry)
   return flag.helpGroup(`${option.group}:`)
 }
 

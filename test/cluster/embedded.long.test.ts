@@ -1,13 +1,14 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import { EmbeddedRegistry, supersedeEpochs } from '../../src/cluster/registry/embedded.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { runningNode } from '../server/running.ts'
 import { registrySuite } from '../../src/testing.ts'
 import { LONG_LEASE_MS } from './leases.ts'
@@ -39,21 +40,17 @@ describe('registry: embedded, on a store', () => {
 })
 
 test('no slot is granted until its epoch is reserved on the disk', async () => {
-  let isFull = true
-  const saved: unknown[] = []
-  const registry = new EmbeddedRegistry(machineEnv, {
-    write: async (rows) => {
-      if (isFull) throw new Error('the disk is full')
-      saved.push(...rows)
-    },
-  })
+  const store = await LocalStore.open(new MemoryEngine(), machineEnv)
+  const write = vi.spyOn(store, 'write').mockRejectedValue(new Error('the disk is full'))
+  const registry = new EmbeddedRegistry(machineEnv, { openStore: async () => store })
+  onTestFinished(() => registry.close())
   await registry.open(4)
   await registry.openSession('session', 'a')
   await expect(registry.claim('session', 0, [0])).rejects.toThrow('the disk is full')
   await expect(registry.claim('session', 0, [0])).rejects.toThrow('the disk is full')
-  isFull = false
+  write.mockReset()
   expect(await registry.claim('session', 0, [0])).toMatchObject({ granted: [{ slot: 0 }] })
-  expect(saved).toHaveLength(1)
+  expect(write).toHaveBeenCalledOnce()
 })
 
 test('on a disk, members, owners, keys and epochs outlive the process', async () => {
@@ -129,7 +126,7 @@ test('a restored registry recovers first, and then grants epochs above those tha
   await before.close()
   const store = await openStore()
   const nowMs = Date.now()
-  await supersedeEpochs(store, machineEnv, 0)
+  await supersedeEpochs(store, machineEnv)
   await store.close()
 
   const restored = await open()

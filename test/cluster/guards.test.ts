@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import { createRing } from '../../src/cluster.ts'
-import { readKeeperMessage, readKeeperReply } from '../../src/cluster/keepers/messages.ts'
 import {
   type Member,
   newMember,
@@ -58,10 +57,6 @@ test.each([
   { advertise: 'host:0' },
   { advertise: 'host:65536' },
   { registry: 'ftp://host' },
-  { registry: 'http://a:1,http://b:1' },
-  { registry: 'http://a:1,http://b:1,http://a:1/' },
-  { registry: 'http://a:1,http://b:1,redis://c:1' },
-  { registry: 'http://a:1,http://b:1,http://[' },
 ])('a node refuses the cluster options %j', (options) => {
   expect(() => resolveServerCluster(options as object, 'id')).toThrow(Object.keys(options)[0])
 })
@@ -170,29 +165,6 @@ test.each([
   await expect(perform(new EmbeddedRegistry(new VirtualEnv()), request)).rejects.toMatchObject({
     code: 'SKERRY_REQUEST_INVALID',
   })
-})
-
-test('the messages of keepers keep their meaning as JSON', () => {
-  const [about, position] = [
-    { term: 3, from: 'a' },
-    { term: 2, index: 1 },
-  ]
-  const rows = [
-    ['a', null],
-    ['b', '1'],
-  ]
-  for (const message of [
-    { type: 'elect', ...about, position, isTrial: true },
-    { type: 'elect', ...about, position, isTrial: false },
-    { type: 'follow', ...about, changes: [{ after: { term: 1, index: 0 }, position, rows }] },
-    { type: 'replace', ...about, position, rows },
-    { type: 'resign', ...about },
-  ])
-    expect(readKeeperMessage(message)).toEqual(message)
-  const reply = { term: 3, isGranted: false, position, silentMs: 5, isCatchingUp: true }
-  expect([reply, { ...reply, silentMs: -1 }].map(readKeeperReply)).toEqual([
-    ...[reply, { ...reply, silentMs: 0 }],
-  ])
 })
 
 describe('the state of a registry', () => {

@@ -49,7 +49,7 @@ test('a node logs and counts what happens to the members, and counts them by con
     ...each('events_total{type', { died: 0, revived: 0, rebalanced: 0, error: 0 }),
     ...each('jobs{state', { running: 0, failing: 0, overdue: 0 }),
     ...each('job_errors_total{reason', { failed: 0, overdue: 0 }),
-    ...Object.entries({ joined: 1, keepers_missing: 0, leads: 1, recovering: 0, slots: 4 }),
+    ...Object.entries({ joined: 1, leads: 1, recovering: 0, slots: 4 }),
   ])
   await expect.poll(() => metricsOf(node)).toEqual(expected)
   expect(await metricsOf(node)).toEqual(expected)
@@ -120,7 +120,6 @@ test('the status names a Redis Cluster by its hosts, and sentinels by their mast
 test('the routes name what is wrong with a request', async () => {
   const node = await runningNode({ id: 'a', cluster: CALM })
   expect(await metricsOf(node)).toMatchObject({ recovering: 1 })
-  const resign = '["keeper",{"type":"resign","term":1,"from":"b"}]'
   for (const [path, body, code] of [
     ['/owner', undefined, 'REQUEST_INVALID'],
     ['/owner?key=', undefined, 'REQUEST_INVALID'],
@@ -132,9 +131,7 @@ test('the routes name what is wrong with a request', async () => {
     ['/reset', '{"id":"nobody"}', 'MEMBER_UNKNOWN'],
     ['/registry', '["head"]', 'REQUEST_INVALID'],
     ['/registry?name=other', '["head"]', 'CLUSTER_MISMATCH'],
-    ['/registry?name=other', resign, 'CLUSTER_MISMATCH'],
-    ['/registry?name=my-cluster', resign, 'REGISTRY_ELSEWHERE'],
-    ['/registry?name=my-cluster', '["keeper",{"term":1,"from":"b"}]', 'REQUEST_INVALID'],
+    ['/registry?name=my-cluster', '["unknown"]', 'REQUEST_INVALID'],
   ] as const)
     expect((await failure(await ask(node, path, body))).code, path).toBe(`SKERRY_${code}`)
   await node.cluster.join(far('b'))
@@ -233,8 +230,8 @@ test('three nodes keep the registry on their disks, and a fourth uses it', async
   for (const port of ports)
     all.push({ id: `n${port}`, port, memory: false, data: await directory() })
   const nodes = await Promise.all(all.map((options) => runningNode({ ...options, cluster }, time)))
-  const [guest, keeper] = await Promise.all(nodes.map((node) => node.joined()))
-  expect([await guest!.distribute(['k']), await keeper!.distribute(['k'])]).toEqual([1, 0])
+  const [guest, host] = await Promise.all(nodes.map((node) => node.joined()))
+  expect([await guest!.distribute(['k']), await host!.distribute(['k'])]).toEqual([1, 0])
   await expect.poll(() => guest!.members().length).toBe(4)
   const file = `${await directory()}/backup`
   const { stdout } = await run(['backup', file, '--url', nodes[1]!.url])

@@ -16,7 +16,7 @@ const RECOVERY_LIMIT_MS = 180_000
 /** A node that keeps the registry on its disk, and can be started again at its address. */
 async function registryNode(time: PacedEnv) {
   const options: ServerOptions = {
-    ...{ id: 'keeper', port: await freePort(), data: scratchDir() },
+    ...{ id: 'host', port: await freePort(), data: scratchDir() },
     cluster: { ...TIMING, weight: 0 },
   }
   const start = async (): Promise<Server> => {

@@ -1,7 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { Ballot } from '../../src/cluster/keepers/ballot.ts'
-import { ReplicatedRegistry } from '../../src/cluster/keepers/registry.ts'
-import { RowStore } from '../../src/cluster/keepers/row-store.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import { EmbeddedRegistry, supersedeEpochs, TABLE } from '../../src/cluster/registry/embedded.ts'
 import { cluster as plugin } from '../../src/cluster/plugin.ts'
@@ -66,7 +63,7 @@ test('after a restart an old table is still stale, and epochs rise though the cl
 
 test('a registry from a backup accepts no change, but a newer view, which it keeps on its disk', async () => {
   const { env, again, tamper } = await stopped()
-  await tamper((store) => supersedeEpochs(store, env, 1))
+  await tamper((store) => supersedeEpochs(store, env))
   const registry = await again()
   expect(await registry.commit({ ...JOINING, base: 1 })).toBe('recovering')
   const view = { version: 5, members: [b], owners: ['b', 'b', 'b', 'b'], faults: [] }
@@ -99,7 +96,7 @@ test.each([
     if (step === 'wipe') engine = new MemoryEngine()
     if (step === 'restore') {
       const store = await openStore()
-      await supersedeEpochs(store, env, 1e9).then(() => store.close())
+      await supersedeEpochs(store, env).then(() => store.close())
     }
     const registry = new EmbeddedRegistry(env, { openStore, shared: true, leaseMs })
     await registry.open(4)
@@ -142,7 +139,7 @@ test("a restore from an earlier release's backup puts the epochs a year ahead", 
 
 test('keys are distributed at once while a registry from a backup recovers', async () => {
   const { env, again, tamper } = await stopped()
-  await tamper((store) => supersedeEpochs(store, env, 1))
+  await tamper((store) => supersedeEpochs(store, env))
   const { cluster, registry } = await started({ monitor: false }, env, await again())
   const keysIn = vi.spyOn(registry, 'keysIn')
   expect([await cluster.distribute(['k']), keysIn.mock.calls]).toEqual([1, []])
@@ -173,82 +170,4 @@ test('the keys of more slots than one write holds outlive a restart, and so does
   counts.push(await registry.removeKeys(keys('a')))
   await registry.close()
   expect([counts, await (await again()).keysIn(slots)]).toEqual([[1001, 1001, 1001], keys('b')])
-})
-
-test('a keeper that had a registry of its own is ahead of an empty one, with all its rows', async () => {
-  const { again, tamper } = await stopped(false)
-  const registry = await again()
-  await registry.addKeys(new Map([[0, ['k']]]))
-  await registry.close()
-  await tamper(async (store) => {
-    const rows = new RowStore(store)
-    expect((await rows.read()).position).toEqual({ term: 0, index: 1 })
-    expect((await rows.rows()).map(([path]) => path)).toEqual([
-      ...['cluster/table', 'cluster/members/0061', 'cluster/keys/0'],
-    ])
-  })
-})
-
-test('an election is won with the shortest silence of its voters, and lost without a majority', async () => {
-  const outcome = (...votes: (number | undefined)[]) => {
-    const ballot = new Ballot({ voters: 5, needed: 3 }, 50)
-    for (const silentMs of votes) ballot.count({ isGranted: !!silentMs, silentMs } as never)
-    return Promise.race([ballot.result, Promise.resolve('open')])
-  }
-  const ballots = [
-    [70, 60],
-    [0, 0, 40, 60],
-    [0, 0, 70],
-    [0, 0, 0],
-  ]
-  expect(await Promise.all(ballots.map((votes) => outcome(...votes)))).toEqual([
-    ...[50, 40, 'open', undefined],
-  ])
-})
-
-/** Three keepers of a new registry, just after their first election. A lease lasts 8 s. */
-async function keepers() {
-  const env = new VirtualEnv()
-  const all = new Map<string, ReplicatedRegistry>()
-  const failed = vi.fn()
-  for (const id of ['a', 'b', 'c']) {
-    const registry = new ReplicatedRegistry({
-      ...{ env, id, peers: ['a', 'b', 'c'].filter((peer) => peer !== id), failed },
-      ...{ slots: 4, leaseMs: 8000 },
-      rows: new RowStore(await LocalStore.open(new MemoryEngine(), env)),
-      ask: (peer, message) => all.get(peer)!.receive(message),
-    })
-    await all.set(id, registry).get(id)!.start()
-  }
-  await passTime(env, 2500, 50)
-  const heads = await Promise.allSettled(Array.from(all.values(), (one) => one.head()))
-  const [id, leader] = [...all][heads.findIndex(({ status }) => status === 'fulfilled')]!
-  return { env, all, heads, id, leader, failed }
-}
-
-test('keepers name their leader, which grants once 1.25 leases have passed without another', async () => {
-  const { env, heads, id, leader, failed } = await keepers()
-  const reason = {
-    code: 'SKERRY_REGISTRY_ELSEWHERE',
-    message: expect.stringMatching(new RegExp(`\\b${id}\\b`)) as string,
-  }
-  expect(heads.filter(({ status }) => status === 'rejected')).toMatchObject([
-    { reason },
-    { reason },
-  ])
-  await expect(leader.open(5)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
-  const heard = vi.fn()
-  leader.subscribe(heard)
-  await passTime(env, 7400, 200)
-  expect((await leader.head()).recovering).toBe(true)
-  await passTime(env, 400, 200)
-  expect((await leader.head()).recovering).toBe(false)
-  expect([heard.mock.calls, failed.mock.calls]).toEqual([[[{ type: 'changed' }]], []])
-})
-
-test('keepers that close while they recover leave no timer that keeps their process alive', async () => {
-  const { env, all, leader } = await keepers()
-  await Promise.all(Array.from(all.values(), (one) => one.close()))
-  await expect(leader.head()).rejects.toMatchObject({ code: 'SKERRY_REGISTRY_ELSEWHERE' })
-  expect(env.timers).toBe(0)
 })

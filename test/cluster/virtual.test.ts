@@ -1,14 +1,9 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Keeper } from '../../src/cluster/keepers/keeper.ts'
-import type { KeeperMessage } from '../../src/cluster/keepers/messages.ts'
-import { RowStore } from '../../src/cluster/keepers/row-store.ts'
-import { KeepersClient } from '../../src/cluster/keepers/client.ts'
+import { describe, expect, test, vi } from 'vitest'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { ReopeningRegistry } from '../../src/cluster/registry/reopening.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { isCollected } from '../support/garbage.ts'
 import { passTime } from '../rules/time.ts'
 import { at, started, working } from './virtual.ts'
 
@@ -216,176 +211,14 @@ describe('a worker', () => {
   })
 })
 
-describe('a keeper', () => {
-  const position = (term: number, index: number) => ({ term, index })
-  const elect = (term: number, from: string, index = 0, isTrial = false): KeeperMessage => {
-    return { type: 'elect', term, from, position: position(index && 1, index), isTrial }
-  }
-  const follow = (term: number, ...indexes: number[]): KeeperMessage => {
-    const changes = indexes.map((index) => ({
-      after: position(index === 1 ? 0 : 1, index - 1),
-      position: position(1, index),
-      rows: [[`cluster/keys/${index}`, '[]'] as const],
-    }))
-    return { type: 'follow', term, from: 'b', changes }
-  }
-
-  /** A keeper that reaches nobody, a second after its start. */
-  async function alone() {
-    const env = new VirtualEnv()
-    const store = new RowStore(await LocalStore.open(new MemoryEngine(), env))
-    await store.write({ term: 0, vote: '', position: position(0, 0) })
-    const ask = vi.fn(() => Promise.reject(new Error('away')))
-    const parts = {
-      env,
-      id: 'a',
-      peers: ['b', 'c'],
-      store,
-      ask,
-      elected: vi.fn(),
-      deposed: vi.fn(),
-      failed: vi.fn(),
-    }
-    const keeper = new Keeper(parts)
-    await keeper.start()
-    env.advance(1000)
-    const grants = async (message: KeeperMessage) => (await keeper.receive(message)).isGranted
-    return { env, store, ask, keeper, grants }
-  }
-
-  test('votes for one candidate per term, on its disk, and a trial binds it to nobody', async () => {
-    const { grants, store } = await alone()
-    expect(await grants(elect(5, 'c', 0, true))).toBe(true)
-    const votes = [elect(2, 'b'), elect(2, 'c'), elect(2, 'b'), elect(1, 'b'), elect(3, 'c')]
-    expect(await Promise.all(votes.map(grants))).toEqual([true, false, true, false, true])
-    expect(await store.read()).toMatchObject({ term: 3, vote: 'c' })
-  })
-
-  test('votes for nobody within a second of hearing its leader, unless that has resigned', async () => {
-    const { grants, env } = await alone()
-    await grants(follow(1))
-    env.advance(999)
-    expect(await grants(elect(2, 'c'))).toBe(false)
-    await grants({ type: 'resign', term: 1, from: 'b' })
-    expect(await grants(elect(2, 'c'))).toBe(true)
-    await grants(follow(2))
-    expect(await grants(elect(3, 'b'))).toBe(false)
-  })
-
-  test('accepts no change out of order or from an old term, and elects nobody who lacks one', async () => {
-    const { grants, env, store } = await alone()
-    await grants(follow(2, 1, 2, 4))
-    expect(await grants(follow(1, 3))).toBe(false)
-    expect((await store.rows()).length).toBe(2)
-    env.advance(1000)
-    expect([await grants(elect(3, 'c', 1)), await grants(elect(3, 'c', 2))]).toEqual([false, true])
-  })
-
-  test('drops the rows that a snapshot lacks', async () => {
-    const { grants, store } = await alone()
-    await grants(follow(1, 1))
-    const rows = [['cluster/table', '{}'] as const]
-    await grants({ type: 'replace', term: 2, from: 'c', position: position(2, 1), rows })
-    expect(await store.rows()).toEqual(rows)
-  })
-
-  test('adopts the higher term of a voter or a follower, and then does not lead', async () => {
-    const { keeper, env, store, ask } = await alone()
-    const replies = (more: number, isGranted: boolean) =>
-      ask.mockImplementation((async (_: string, { term }: KeeperMessage) => {
-        return { term: term + more, isGranted, position: position(0, 0), silentMs: 0 }
-      }) as never)
-    replies(4, false)
-    await passTime(env, 1000, 100)
-    expect([(await store.read()).term, keeper.leader]).toEqual([5, ''])
-    replies(0, true)
-    await passTime(env, 2000, 100)
-    expect([await store.read(), keeper.leader]).toMatchObject([{ term: 6, vote: 'a' }, 'a'])
-    expect((await keeper.receive(elect(7, 'b'))).isGranted).toBe(false)
-    replies(3, false)
-    await passTime(env, 250)
-    expect([await store.read(), keeper.leader]).toMatchObject([{ term: 9, vote: '' }, ''])
-  })
-
-  test.each([
-    ['trial', 0],
-    ['election', 2],
-  ])('does not lead if another leader appears during its %s', async (round, rival) => {
-    const { keeper, env, store, ask } = await alone()
-    ask.mockImplementation((async (_: string, message: KeeperMessage) => {
-      const isTrial = message.type === 'elect' && message.isTrial
-      if (isTrial === (round === 'trial')) await keeper.receive(follow(rival))
-      return { term: 0, isGranted: true, position: position(0, 0), silentMs: 0 }
-    }) as never)
-    await passTime(env, 1000, 100)
-    expect([(await store.read()).term, keeper.leader]).toEqual([rival, 'b'])
-  })
-
-  test('keeps its term while it reaches nobody, and is silent once closed', async () => {
-    const { keeper, env, store, ask } = await alone()
-    await passTime(env, 5000, 500)
-    expect([ask.mock.calls.length > 2, (await store.read()).term]).toEqual([true, 0])
-    await keeper.close()
-    expect(env.timers).toBe(0)
-    await expect(keeper.receive(follow(1))).rejects.toThrow(/closed/)
-  })
-
-  test('needs all votes while empty, a majority later, and steps down without one', async () => {
-    const env = new VirtualEnv()
-    const [keepers, away] = [new Map<string, Keeper>(), new Set(['c'])]
-    const terms = new Map<string, number>()
-    for (const id of ['a', 'b', 'c']) {
-      const keeper = new Keeper({
-        ...{ env, id, peers: ['a', 'b', 'c'].filter((peer) => peer !== id) },
-        store: new RowStore(await LocalStore.open(new MemoryEngine(), env)),
-        ask: (peer, message) =>
-          away.has(id) || away.has(peer)
-            ? Promise.reject(new Error('away'))
-            : keepers.get(peer)!.receive(message),
-        elected: (term) => terms.set(id, term),
-        deposed: () => terms.delete(id),
-        failed: vi.fn(),
-      })
-      await keepers.set(id, keeper).get(id)!.start()
-    }
-    const leaders = () => passTime(env, 6000, 100).then(() => [...terms])
-    expect(await leaders()).toEqual([])
-    away.clear()
-    const [first, term] = (await leaders())[0]!
-    await keepers.get(first)!.write(term, [])
-    await expect(keepers.get(first)!.write(term + 1, [])).rejects.toThrow(/another node leads/)
-    await leaders()
-    away.add(first)
-    const leader = keepers.get(first)!
-    const lost = [leader.write(term, []).then(() => leader.confirm(term)), leader.confirm(term)]
-    const outcomes = Promise.allSettled(lost)
-    const [[second] = [], ...others] = await leaders()
-    expect([second === first, others]).toEqual([false, []])
-    expect(await outcomes).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
-    away.clear()
-    await leaders()
-    await keepers.get(second!)!.close()
-    await passTime(env, 800, 50)
-    expect(terms.size).toBe(1)
-    await Promise.all(Array.from(keepers.values(), (keeper) => keeper.close()))
-    expect(env.timers).toBe(0)
-  })
-})
-
 describe('a connection to a registry', () => {
-  function connector(env: VirtualEnv, isUp: () => boolean) {
+  test('that is renewed closes the one before, and forwards notices until it is closed', async () => {
     const made: EmbeddedRegistry[] = []
     const connect = () => {
-      const registry = new EmbeddedRegistry(env)
-      if (!isUp()) vi.spyOn(registry, 'open').mockRejectedValue(new Error('not the leader'))
-      made.push(registry)
-      return registry
+      made.push(new EmbeddedRegistry(new VirtualEnv()))
+      return made.at(-1)!
     }
-    return { made, connect, open: () => made.filter(({ isOpen }) => isOpen).length }
-  }
-
-  test('that is renewed closes the one before, and forwards notices until it is closed', async () => {
-    const { connect, open } = connector(new VirtualEnv(), () => true)
+    const open = () => made.filter(({ isOpen }) => isOpen).length
     const [registry, heard] = [new ReopeningRegistry(connect), vi.fn()]
     registry.subscribe(heard)
     await registry.open(1).then(() => registry.open(1))
@@ -394,52 +227,5 @@ describe('a connection to a registry', () => {
     await registry.close()
     await expect(registry.open(1)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_CLOSED' })
     expect(open()).toBe(0)
-  })
-
-  test('of several keepers retries a failed call, but not a mismatch', async () => {
-    const env = new VirtualEnv()
-    const kept = new EmbeddedRegistry(env)
-    await kept.open(1)
-    const registry = new KeepersClient(env, [() => kept])
-    await expect(registry.open(2)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
-    await registry.open(1)
-    vi.spyOn(kept, 'sessions').mockRejectedValueOnce(new Error('away'))
-    expect(await registry.sessions()).toEqual([])
-    vi.spyOn(kept, 'sessions').mockReturnValue(new Promise(vi.fn()))
-    await Promise.all([
-      expect(registry.sessions()).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_CLOSED' }),
-      registry.close(),
-    ])
-  })
-
-  test('of several keepers holds on to no answer', async () => {
-    const env = new VirtualEnv()
-    const registry = new KeepersClient(env, [() => new EmbeddedRegistry(env)])
-    onTestFinished(() => registry.close())
-    await registry.open(1)
-    const answer = await registry.read().then((snapshot) => new WeakRef(snapshot))
-    expect(await isCollected(answer)).toBe(true)
-  })
-
-  test('of several keepers leaves a silent leader for the next, and gives up after 4 s', async () => {
-    const env = new VirtualEnv()
-    let leader = 'none'
-    const [a, b] = ['a', 'b'].map((id) => connector(env, () => leader === id))
-    const [registry, heard] = [new KeepersClient(env, [a!.connect, b!.connect]), vi.fn()]
-    onTestFinished(() => registry.close())
-    registry.subscribe(heard)
-    await Promise.all([
-      expect(registry.open(1)).rejects.toThrow(/leader/),
-      passTime(env, 4400, 100),
-    ])
-    leader = 'a'
-    await Promise.all([registry.open(1), passTime(env, 400, 100)])
-    vi.spyOn(a!.made.at(-1)!, 'publish').mockReturnValue(new Promise(vi.fn()))
-    leader = 'b'
-    await Promise.all([registry.publish({ type: 'changed' }), passTime(env, 900, 100)])
-    expect([a!.open(), b!.open(), heard.mock.calls.length, env.timers]).toEqual([0, 1, 1, 0])
-    await registry.close()
-    await expect(registry.head()).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_CLOSED' })
-    expect(b!.open()).toBe(0)
   })
 })

@@ -215,13 +215,6 @@ test.for(TROUBLES)(
   },
 )
 
-test('a missing keeper raises one alert of its own', (context) => {
-  if (whyNoPrometheus) context.skip(whyNoPrometheus)
-  const fleet = new WatchedFleet()
-  fleet.assume({ skerry_cluster_keepers_missing: 1, 'skerry_findings{kind="keeper"}': 2 }, 6)
-  fleet.expectAlerts(['SkerryKeeperMissing'])
-})
-
 test.for([
   [{ 'skerry_findings{kind="files",peer="shop",from="shop"}': 2 }, ['SkerryNeedsAttention']],
   [{ 'skerry_findings{kind="space-low",peer="shop",from="shop"}': 1 }, ['SkerryNeedsAttention']],

@@ -8,8 +8,10 @@ import {
 } from './control.ts'
 import { skerryError } from '../../core/errors.ts'
 import { count, print, printData, writeErr } from '../output.ts'
+import type { CopyFlags } from './copy-registry.ts'
 import { cancelDecommission, decommission } from './decommission.ts'
 import { follow } from './lines.ts'
+import { parseRegistry } from './registry-flag.ts'
 import { addRemoteFlags, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
 
@@ -34,7 +36,11 @@ export function addCluster(program: Command): void {
   const add = (name: string, description: string): Command =>
     addRemoteFlags(group.command(name).description(description))
       .option('--json', 'print JSON')
-      .option('--registry <url>', 'ask the registry instead: postgres://…, redis://… or http://…')
+      .option(
+        '--registry <url>',
+        'ask the registry instead: postgres://…, redis://… or http://…',
+        parseRegistry,
+      )
       .option('--name <name>', 'name of the cluster in the registry')
       .option('--slots <number>', 'number of slots of the cluster in the registry', whole)
 
@@ -71,6 +77,17 @@ export function addCluster(program: Command): void {
   add('events', 'follow what happens, a line of JSON each').action(
     act((control) => follow((signal) => control.events(signal))),
   )
+  group
+    .command('copy-registry <url>')
+    .description('copy the registry of a stopped node to postgres://… or redis://…')
+    .requiredOption('--data <dir>', 'data directory of the node that hosts the registry')
+    .option('--name <name>', 'name of the cluster, by default my-cluster')
+    .option('--prefix <prefix>', 'the option prefix of the cluster, by default skerry')
+    .option('--json', 'print JSON')
+    .action(async (url: string, flags: CopyFlags) => {
+      const { copyToDatabase } = await import('./copy-registry.ts')
+      await copyToDatabase(url, flags)
+    })
 }
 
 /** Wraps a command as a Commander action. Connects to the node or registry first, and disconnects afterwards. */

@@ -123,17 +123,3 @@ export abstract class RegistryProxy implements Required<Registry> {
     return this.call('saveCheckpoint', session, right, checkpoint)
   }
 }
-
-/** Base class of registries that pass every call to another registry, chosen by `forward`. */
-export abstract class ForwardingRegistry extends RegistryProxy {
-  protected abstract forward<T>(call: (registry: Registry) => Promise<T>): Promise<T>
-
-  publish(notice: Notice): Promise<void> {
-    return this.forward((registry) => registry.publish(notice))
-  }
-
-  protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    type Method = (...given: Given<V>) => Promise<Result<V>>
-    return this.forward((registry) => (registry[verb] as Method).apply(registry, given))
-  }
-}

@@ -13,7 +13,6 @@ export interface RemoteOptions {
   readonly url: string
   /** The cluster's name; the server refuses other names. */
   readonly name: string
-  readonly timeoutMs?: number | undefined
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
   readonly tls?: (() => SecureContextOptions) | undefined
 }
@@ -89,7 +88,7 @@ export class RemoteRegistry extends RegistryProxy {
   async #request<V extends RegistryVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
     const body = requestText(verb, given)
     try {
-      const reply = await postToRegistry(this.#options, body, this.#agents, REPLY_BYTES_MAX)
+      const reply = await postToRegistry(this.#options, body, this.#agents)
       const answer: unknown = JSON.parse(reply.body)
       if (reply.status === 200 && Array.isArray(answer)) return readResult(verb, answer)
       throw refusal(answer, reply.status)
@@ -158,15 +157,19 @@ function refusal(answer: unknown, status: number): Error {
   return isKnown ? new SkerryError(code as ErrorCode, status, text) : new Error(text)
 }
 
-export function postToRegistry(
-  { url, name, timeoutMs = TIMEOUT_MS, headers, tls }: RemoteOptions,
+function postToRegistry(
+  { url, name, headers, tls }: RemoteOptions,
   body: string,
   agents: Agents,
-  maxBytes: number,
 ): Promise<Reply> {
   const path = pathOf(REGISTRY_PATH, name)
   return exchange({
-    ...{ url: new URL(addressAt(url, path)), method: 'POST', body, agents, timeoutMs, maxBytes },
+    url: new URL(addressAt(url, path)),
+    method: 'POST',
+    body,
+    agents,
+    timeoutMs: TIMEOUT_MS,
+    maxBytes: REPLY_BYTES_MAX,
     headers: headers?.({ url, method: 'POST', path, body }),
     tls: tls?.(),
   })

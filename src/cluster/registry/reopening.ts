@@ -1,12 +1,12 @@
 import { skerryError } from '../../core/errors.ts'
-import { ForwardingRegistry } from './proxy.ts'
-import type { Registry } from './registry.ts'
+import { RegistryProxy, type StateVerb } from './proxy.ts'
+import type { Given, Notice, Registry, Result } from './registry.ts'
 
 /**
  * Wraps a registry client so that `open` can be retried. Each attempt creates a new client, since a failed client
  * stays closed.
  */
-export class ReopeningRegistry extends ForwardingRegistry {
+export class ReopeningRegistry extends RegistryProxy {
   readonly #createClient: () => Registry
   #client: Registry | undefined
   #isClosed = false
@@ -30,8 +30,18 @@ export class ReopeningRegistry extends ForwardingRegistry {
     await this.#client?.close()
   }
 
-  protected async forward<T>(call: (registry: Registry) => Promise<T>): Promise<T> {
-    if (this.#client) return call(this.#client)
+  async publish(notice: Notice): Promise<void> {
+    await this.#current.publish(notice)
+  }
+
+  protected async call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
+    type Method = (...given: Given<V>) => Promise<Result<V>>
+    const registry = this.#current
+    return (registry[verb] as Method).apply(registry, given)
+  }
+
+  get #current(): Registry {
+    if (this.#client) return this.#client
     throw skerryError('REGISTRY_UNAVAILABLE', 'it is not open yet')
   }
 }

@@ -199,28 +199,28 @@ function readCheckpoint(value: Json): Checkpoint {
   return { key: text(key), text: text(json) }
 }
 
-export function fields(value: Json): Readonly<Record<string, Json>> {
+function fields(value: Json): Readonly<Record<string, Json>> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Record<string, Json>
   }
   throw invalidRequest('an object is expected')
 }
 
-export function list<T>(value: Json, each: (part: Json) => T): T[] {
+function list<T>(value: Json, each: (part: Json) => T): T[] {
   if (!Array.isArray(value) || value.length > LIST_MAX) throw invalidRequest('an array is expected')
   return value.map((part) => each(part))
 }
 
-export function text(value: Json): string {
+function text(value: Json): string {
   if (typeof value === 'string') return value
   throw invalidRequest('a text is expected')
 }
 
-export function count(value: Json): number {
+function count(value: Json): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value
   throw invalidRequest('a whole number is expected')
 }
 
-export function invalidRequest(why: string) {
+function invalidRequest(why: string) {
   return skerryError('REQUEST_INVALID', why)
 }

@@ -9,8 +9,8 @@ import type { Registry } from '../registry/registry.ts'
 import { randomId } from '../../core/env.ts'
 import { isRegistry, registryClient } from './registries.ts'
 import { machineEnv } from '../../server/machine/env.ts'
-import { openEngine } from '../../store/sqlite.ts'
-import { LocalStore } from '../../store/local.ts'
+import { openRegistryStore } from './directory.ts'
+import { refuseRegistryList } from './registry-list.ts'
 
 export interface ClusterOptions extends Options {
   /**
@@ -26,7 +26,7 @@ export interface ClusterOptions extends Options {
 
 /**
  * Creates this process's view of a cluster: its members, their health, and their work. Call `start()` to connect it.
- * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_OPTION_REMOVED
  * @example
  * const cluster = createCluster()
  * cluster.on('died', ({ nodeId }) => console.log(`${nodeId} died`))
@@ -46,6 +46,7 @@ export function createCluster({ registry, probe, ...options }: ClusterOptions = 
 }
 
 function registryOf(given: ClusterOptions['registry'], prefix: string, name: string): Registry {
+  refuseRegistryList(given)
   if (given === undefined) return new EmbeddedRegistry(machineEnv)
   if (typeof given === 'string') {
     warnOfAddress(given, 'registry')
@@ -53,7 +54,7 @@ function registryOf(given: ClusterOptions['registry'], prefix: string, name: str
   }
   if ('directory' in given) {
     const { directory } = given
-    const openStore = async () => LocalStore.open(await openEngine(directory), machineEnv)
+    const openStore = () => openRegistryStore(directory, machineEnv)
     return new EmbeddedRegistry(machineEnv, { openStore })
   }
   return isRegistry(given) ? given : registryClient(given, { prefix, name })

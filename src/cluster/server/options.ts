@@ -5,13 +5,14 @@ import type { RedisOptions } from '../redis/connection.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { assertRegistryUrl } from './registries.ts'
+import { refuseRegistryList } from './registry-list.ts'
 
 /** The cluster options of a server node. They extend those of `createCluster`. */
 export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   /**
-   * The location of the cluster's shared state. Give the `http://host:port` of one node, three or five such addresses
-   * separated by commas, a Redis URL, {@link RedisOptions}, or a `Registry` of your own, which the node opens and
-   * closes. Default: this node hosts it.
+   * The location of the cluster's shared state. Give the `http://host:port` of the node that hosts it, a URL of
+   * PostgreSQL or Redis, {@link RedisOptions}, or a `Registry` of your own, which the node opens and closes.
+   * Default: this node hosts it.
    */
   readonly registry?: string | RedisOptions | Registry
   /**
@@ -57,7 +58,7 @@ const ADVERTISED = /^((?:https?:\/\/)?(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)):(\
 /**
  * Validates the options and fills in defaults.
  * @param id the node's id, also used as its member id and monitor id
- * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_OPTION_REMOVED
  */
 export function resolveServerCluster(
   options: ServerClusterOptions,
@@ -67,6 +68,7 @@ export function resolveServerCluster(
   const { zone = '', region = '', weight = 1, meta = null, ...rest } = member
   if ('id' in rest) throw skerryError('OPTION_UNKNOWN', 'cluster.id')
   if (advertise !== undefined) addressOf(advertise)
+  refuseRegistryList(registry)
   if (typeof registry === 'string') assertRegistryUrl(registry)
   const cluster = resolveClusterOptions({ ...rest, id }, id)
   if (typeof leaveOnShutdown !== 'boolean') {

@@ -1,10 +1,16 @@
 import { nested, orText, text, toggle, whole } from '../../server/options/kinds.ts'
 import { group } from '../../server/options/option.ts'
 import type { ServerClusterOptions } from './options.ts'
+import { refuseRegistryList } from './registry-list.ts'
 
 const name = text('<name>', 'at most 100 of A-Z a-z 0-9 _ . -', /^[A-Za-z0-9_.-]{1,100}$/)
 const place = text('<name>', 'at most 1024 characters', /^.{1,1024}$/u)
 const duration = whole('<ms>', 1, 86_400_000)
+const address = text(
+  '<url>',
+  'postgres://host/database, redis://host:port, rediss://host:port or http(s)://host:port',
+  /^(rediss?(\+sentinel|\+cluster)?|https?):\/\/\S+$|^postgres(ql)?:\/\//,
+)
 
 export const clusterOptions = group('Cluster', {
   cluster: {
@@ -13,11 +19,13 @@ export const clusterOptions = group('Cluster', {
     unset: '`my-cluster` if another option of this group is set',
   },
   registry: {
-    kind: text(
-      '<url>',
-      'postgres://host/database, redis://host:port, rediss://host:port or http(s)://host:port',
-      /^(rediss?(\+sentinel|\+cluster)?|https?):\/\/\S+$|^postgres(ql)?:\/\//,
-    ),
+    kind: {
+      ...address,
+      read(option: string, given: string) {
+        refuseRegistryList(given)
+        return address.read(option, given)
+      },
+    },
     text: 'Where the members are kept: `postgres://…`, `redis://…`, or the node that keeps them, `http://…`.',
     into: 'cluster.registry',
     unset: 'with this node',

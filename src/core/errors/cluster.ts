@@ -71,6 +71,10 @@ export const clusterErrors = {
     message: (place: string) =>
       `this node keeps no registry for others; ask where it is kept: ${excerpt(place)}`,
   },
+  REGISTRY_NOT_COPIED: {
+    status: 409,
+    message: (why: string) => `the registry was not copied: ${why}`,
+  },
   CLUSTER_JOINING: {
     status: 503,
     message: (reason: string) =>

@@ -73,7 +73,7 @@ export async function eventsFeature(
       events.coordinator.on('consumerShared', (consumer) => {
         const cluster = node.status().cluster
         if (!cluster || !hasSingleRegistry(cluster)) return
-        const message = `the shared consumer '${consumer}' pauses on all members if the one node that hosts the registry stops. For failover, keep the registry on PostgreSQL, Redis or keepers`
+        const message = `the shared consumer '${consumer}' pauses on all members if the one node that hosts the registry stops. For failover, keep the registry on PostgreSQL or Redis`
         warnOperator(logger, { consumer }, message)
       })
       eventMetrics(node.metrics, events.coordinator)

@@ -1,4 +1,4 @@
-import type { Fleet, Process, RegistryHost } from './fleet.ts'
+import type { Fleet, Process } from './fleet.ts'
 import { INTERVAL_MS, MAX_FAILURES } from './fleet.ts'
 import type { World } from './world.ts'
 import type { Snapshot } from '../../../src/cluster/registry/registry.ts'
@@ -9,11 +9,11 @@ const DEATH_WINDOW_MS = INTERVAL_MS * MAX_FAILURES * 4
 export class Checker {
   readonly violations: string[] = []
   readonly #world: World
-  readonly #fleet: Fleet<RegistryHost>
+  readonly #fleet: Fleet
   /** The highest fencing token granted so far for each slot, which is one partition of the cluster's work. */
   readonly #epochs = new Map<number, number>()
 
-  constructor(world: World, fleet: Fleet<RegistryHost>) {
+  constructor(world: World, fleet: Fleet) {
     this.#world = world
     this.#fleet = fleet
   }
@@ -124,7 +124,7 @@ export class Checker {
     for (const { host, worker } of this.#fleet.processes) {
       if (!host.crashed) for (const { slot } of worker?.rights() ?? []) held.add(slot)
     }
-    if (held.size < slots) this.#violate(`C16 nobody holds ${slots - held.size} of ${slots} slots`)
+    if (held.size < slots) this.#violate(`C21 nobody holds ${slots - held.size} of ${slots} slots`)
   }
 
   #checkSlots(live: readonly Process[]): void {

@@ -5,8 +5,7 @@ import type { ClusterOptions } from '../../../src/cluster/options.ts'
 import type { Prober, ProbeResult } from '../../../src/cluster/health/prober.ts'
 import type { JobFunction } from '../../../src/cluster/work/jobs.ts'
 import type { Worker } from '../../../src/cluster/work/worker.ts'
-import type { Registry, Snapshot } from '../../../src/cluster/registry/registry.ts'
-import type { RegistryFaults, RegistryServer } from './registry.ts'
+import type { RegistryServer } from './registry.ts'
 import { Host } from './world.ts'
 import type { World } from './world.ts'
 
@@ -23,16 +22,6 @@ const TIMING: ClusterOptions = {
   handoverTimeoutMs: LEASE_MS,
 }
 
-/** The simulated store of a cluster's membership and leases: one server, or several replicated by Raft. */
-export interface RegistryHost {
-  readonly faults: RegistryFaults
-  /** Names of the processes that can't reach the registry. */
-  readonly cut: ReadonlySet<string>
-  readonly up: boolean
-  readonly state: { read(): Snapshot }
-  clientFor(host: Host): Registry
-}
-
 export interface Process {
   readonly host: Host
   readonly cluster: Cluster
@@ -41,9 +30,9 @@ export interface Process {
   readonly events: { at: number; event: ClusterEvent }[]
 }
 
-export class Fleet<Server extends RegistryHost = RegistryServer> {
+export class Fleet {
   readonly world: World
-  readonly server: Server
+  readonly server: RegistryServer
   readonly processes: Process[] = []
   readonly #slots: number
   readonly #timing: ClusterOptions
@@ -58,7 +47,7 @@ export class Fleet<Server extends RegistryHost = RegistryServer> {
   readonly failures: string[] = []
 
   /** @param timing intervals and timeouts; short by default, so that a run has many events */
-  constructor(world: World, server: Server, slots: number, timing = TIMING) {
+  constructor(world: World, server: RegistryServer, slots: number, timing = TIMING) {
     this.world = world
     this.server = server
     this.#slots = slots

@@ -300,20 +300,6 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     ['later index:  The index of a/* is unavailable: it does not fit into memory. [See why]'],
   ],
   [
-    'keepers that are missing',
-    status([report('office', [])], {
-      cluster: {
-        keepers: ['ready', 'catching-up', 'unreachable'].map((state, n) => ({
-          url: `k${n}`,
-          state,
-        })),
-      },
-    }),
-    [
-      'now keeper:  The registry lacks 2 keepers: k1 is catching up, k2 is unreachable. [What to do]',
-    ],
-  ],
-  [
     'a damaged registry, and events that wait for members',
     status([report('office', [])], {
       damagedCount: 1,

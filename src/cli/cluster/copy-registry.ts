@@ -1,0 +1,62 @@
+import { resolveClusterOptions } from '../../cluster/options.ts'
+import { withoutPassword } from '../../cluster/redis/address.ts'
+import { copyRegistry } from '../../cluster/registry-copy.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import { registryClient } from '../../cluster/server/registries.ts'
+import { isDatabaseUrl } from '../../cluster/server/registry-list.ts'
+import { skerryError } from '../../core/errors.ts'
+import { warnOfAddress } from '../../features/postgres/server/warnings.ts'
+import { count, print, printData, writeErr } from '../output.ts'
+import { withStoppedRegistry } from './stopped-registry.ts'
+
+export interface CopyFlags {
+  readonly data: string
+  readonly name?: string
+  readonly prefix?: string
+  readonly json?: true
+}
+
+/** Copies the registry of a stopped node to PostgreSQL or Redis. */
+export async function copyToDatabase(url: string, flags: CopyFlags): Promise<void> {
+  const { data, json, ...names } = flags
+  if (!isDatabaseUrl(url)) {
+    const why = 'give postgres://…, redis://… or rediss://…'
+    throw skerryError('OPTION_INVALID', 'url', withoutPassword(url), why)
+  }
+  const options = resolveClusterOptions(names, 'copy')
+  const warn = (message: string) => writeErr(`warning: ${message}\n`)
+  warnOfAddress(url, 'registry', warn)
+  const { snapshot, keys, checkpoints, isWhole } = await withStoppedRegistry(
+    data,
+    async (source) => {
+      // The registries on both databases keep checkpoints.
+      const target = registryClient(url, options, {}, warn) as Required<Registry>
+      try {
+        await target.open(source.snapshot.owners.length)
+        await copyRegistry(source, target)
+      } finally {
+        await target.close()
+      }
+      return source
+    },
+  )
+  for (const fault of snapshot.faults) warn(fault.message)
+  if (!isWhole) {
+    warn(
+      'this registry is restored, damaged or outdated, so members, job keys or checkpoints may be missing: ' +
+        'distribute all job keys again',
+    )
+  }
+  const copied = {
+    name: options.name,
+    members: snapshot.members.length,
+    keys: [...keys.values()].flat().length,
+    checkpoints: checkpoints.size,
+    isWhole,
+  }
+  if (json) return printData(JSON.stringify(copied))
+  await print(
+    `Copied the cluster '${copied.name}': ${count(copied.members, 'member')}, ${count(copied.keys, 'job key')} ` +
+      `and ${count(copied.checkpoints, 'checkpoint')}. Start all members with this registry.`,
+  )
+}
