@@ -13,7 +13,7 @@ import {
   withHealth,
   workforceOf,
 } from './member.ts'
-import type { JoinInput, Member } from './member.ts'
+import type { Member, MemberInput } from './member.ts'
 import { Monitor } from './health/monitor.ts'
 import type { ResolvedClusterOptions } from './options.ts'
 import { checkMember, type Prober, type ProbeResult } from './health/prober.ts'
@@ -152,7 +152,7 @@ export class Cluster extends EventStream<ClusterEvent> {
    * Adds a member, or updates the member with this id. The member starts as alive, and is assigned work at once.
    * @throws SKERRY_MEMBER_INVALID naming what is wrong
    */
-  async join(input: JoinInput): Promise<Member> {
+  async join(input: MemberInput): Promise<Member> {
     assertFieldsKnown(input)
     const given = newMember(input, 0)
     await this.#change(({ members }) => {

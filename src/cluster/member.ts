@@ -22,10 +22,6 @@ export interface MemberInput {
   weight?: number
   /** Application metadata: any JSON value, stored and returned with the member. */
   meta?: unknown
-}
-
-/** The argument of `join`. */
-export interface JoinInput extends MemberInput {
   /**
    * False for a program that stores no events, so that an event log in this cluster does not count it as a node. A
    * member that has joined without this mark counts until it leaves. Default true.
@@ -34,8 +30,8 @@ export interface JoinInput extends MemberInput {
 }
 
 /** A member of a cluster, with its address and health. All processes of the cluster see the same record. */
-export interface Member extends Readonly<Required<MemberInput>> {
-  /** False if the member stores no events; otherwise absent. Releases up to 0.7.0 drop this field. */
+export interface Member extends Readonly<Required<Omit<MemberInput, 'keepsEvents'>>> {
+  /** False if the member stores no events; otherwise absent. */
   readonly keepsEvents?: boolean
   readonly status: MemberStatus
   /** False while the member's health check returns 503: alive, but not accepting work. */
@@ -74,7 +70,7 @@ export interface Member extends Readonly<Required<MemberInput>> {
 export interface StoredMember extends Member {
   /**
    * While the member has no slots, those that it owned last, such as `0-40,55`. They are stored since a restarted
-   * process computes its own return. Releases up to 0.5.0 drop this field.
+   * process computes its own return.
    */
   readonly formerSlots?: string
 }
@@ -115,7 +111,7 @@ export function isReady(member: Member): boolean {
   return member.status !== 'dead' && member.ready && !member.draining
 }
 
-/** True unless the member is marked, since members of earlier releases have no mark. */
+/** True unless the member is marked, since an unmarked one may hold replicas. */
 export function keepsEvents(member: Member): boolean {
   return member.keepsEvents !== false
 }
@@ -157,7 +153,7 @@ export function assertFieldsKnown(input: unknown): asserts input is object {
   }
 }
 
-export function newMember(input: JoinInput, incarnation: number): Member {
+export function newMember(input: MemberInput, incarnation: number): Member {
   const { id, address, port, path = '/', zone = '', region = '', weight = 1, meta = null } = input
   assertId(id)
   assertText('id', id)

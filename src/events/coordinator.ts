@@ -18,7 +18,6 @@ import type { Consumer } from './consumers/consumer.ts'
 import { Consumers } from './consumers/consumers.ts'
 import type { DeadLetterQueue } from './consumers/dead-letter-queue.ts'
 import type { LinkedDatabase } from './consumers/progress-copy.ts'
-import { latestRuns } from './consumers/runs.ts'
 import type { UrlOptions } from './consumers/url-consumer.ts'
 import { Nodes } from './reading/nodes.ts'
 import type { Poll } from './reading/walk.ts'
@@ -135,9 +134,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const [store, peers] = [this.#store, this.#peers]
     peers.setLeaving(id, store?.isLeaving === true)
     const heard = (id: string, page: ReplicaPage) => {
-      // A member on 0.7.0 lists notes and runs as stopped consumers.
-      const stoppedConsumers = latestRuns(page.stoppedConsumers ?? [])
-      this.#conditions.note(id, { ...page, stoppedConsumers })
+      this.#conditions.note(id, page)
       this.#consumers.notePeer(id, page.consumers ?? [])
     }
     const nodes =

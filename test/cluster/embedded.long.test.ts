@@ -18,7 +18,6 @@ afterAll(() => rmSync(scratch, { recursive: true }))
 
 describe('registry: embedded, in memory', () => {
   registrySuite({
-    releasedKeys: true,
     test,
     create: async () => ({
       registry: new EmbeddedRegistry(machineEnv),
@@ -29,7 +28,6 @@ describe('registry: embedded, in memory', () => {
 
 describe('registry: embedded, on a store', () => {
   registrySuite({
-    releasedKeys: true,
     test,
     create: async () => {
       const directory = mkdtempSync(join(scratch, 'suite-'))

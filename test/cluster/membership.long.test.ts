@@ -217,28 +217,11 @@ test('the commands work on the registry alone, and need an id there', async () =
   while (!(await events.next()).done);
 })
 
-test('three nodes keep the registry on their disks, and a fourth uses it', async () => {
-  const ports = [await freePort(), await freePort(), await freePort()]
-  const registry = ports.map((port) => `http://127.0.0.1:${port}/`).join()
-  const cluster = { ...SOON, monitor: false, registry }
-  const time = new PacedEnv()
-  const forgetful = await runningNode({ port: ports[0]!, cluster }, time)
-  expect(forgetful.status().cluster?.lastError).toMatch(/need a data directory/)
-  await forgetful.close()
-
-  const all: ServerOptions[] = [{ id: 'guest' }]
-  for (const port of ports)
-    all.push({ id: `n${port}`, port, memory: false, data: await directory() })
-  const nodes = await Promise.all(all.map((options) => runningNode({ ...options, cluster }, time)))
-  const [guest, host] = await Promise.all(nodes.map((node) => node.joined()))
-  expect([await guest!.distribute(['k']), await host!.distribute(['k'])]).toEqual([1, 0])
-  await expect.poll(() => guest!.members().length).toBe(4)
-  const file = `${await directory()}/backup`
-  const { stdout } = await run(['backup', file, '--url', nodes[1]!.url])
+test('the backup of a running node has the registry that it hosts', async () => {
+  const options: ServerOptions = { memory: false, data: await directory(), cluster: CALM }
+  const { url } = await runningNode(options)
+  const { stdout } = await run(['backup', `${await directory()}/backup`, '--url', url])
   expect(JSON.parse(stdout)).toHaveProperty('parts.cluster')
-  // The last members to stop would wait for a majority, to announce their stop.
-  for (const { id } of nodes) await guest!.leave(id)
-  for (const node of nodes) await expect.poll(() => node.status().cluster?.state).toBe('left')
 })
 
 test('a node logs for how long the first jobs wait, and when they can start', async () => {

@@ -35,7 +35,6 @@ function newRegistry(options: RedisOptions = {}): Registry {
 
 describe('registry: Redis, with a password', () => {
   registrySuite({
-    releasedKeys: true,
     test,
     create: async () => ({
       registry: newRegistry(),
@@ -47,7 +46,6 @@ describe('registry: Redis, with a password', () => {
 const elsewhere = { database: 5 }
 describe('registry: Redis, another database', () => {
   registrySuite({
-    releasedKeys: true,
     test,
     create: async () => ({
       registry: newRegistry(elsewhere),

@@ -55,7 +55,6 @@ function remote(url: string, name = 'suite'): RemoteRegistry {
 
 describe('registry: with another server', () => {
   registrySuite({
-    releasedKeys: true,
     test,
     create: async () => {
       const { url } = await servedRegistry()

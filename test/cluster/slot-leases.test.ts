@@ -129,21 +129,6 @@ describe('a worker', () => {
     expect(times[4]! - times[3]!).toBeGreaterThan(2 * (times[1]! - times[0]!))
     expect(failed).toHaveBeenCalledTimes(5)
   })
-
-  test('sets its flag only once a minute on a registry that drops it', async () => {
-    const { cluster, registry, env } = await started({ monitor: false, leaseMs: 40_000 })
-    await cluster.join(at('a'))
-    const commit = registry.commit.bind(registry)
-    const dropping = vi.spyOn(registry, 'commit').mockImplementation((proposal) => {
-      const members = proposal.members.map((member) => ({ ...member, hasWorker: false }))
-      return commit({ ...proposal, members })
-    })
-    await cluster.worker('a').start()
-    await passTime(env, 50_000, 10_000)
-    expect(dropping).toHaveBeenCalledTimes(1)
-    await passTime(env, 10_000)
-    expect(dropping).toHaveBeenCalledTimes(2)
-  })
 })
 
 test('a drain fails if its member joins again, and so keeps its work', async () => {

@@ -80,7 +80,7 @@ test('on a terminal, the commands that skip events or give up dead letters ask f
 
 test('the commands say so if a node keeps no events', async () => {
   const { stderr } = await skerry(await runningNode(), 'events consumers')
-  expect(stderr).toContain('keeps no events, or has version 0.7.0')
+  expect(stderr).toContain('keeps no events')
 })
 
 test('a consumer is shared by default only with the option `cluster`, also under `skerry serve`', () => {

@@ -113,7 +113,7 @@ test.each([
   [{ worker: 'a1' }, 'cluster.worker(id)'],
   [{ deadLetter: 'dead/*' }, 'give a function'],
   [{ worker: null, deadLetter: null }, 'is ignored'],
-])('the options %o are ignored with a warning, as in 0.6.0', async (options, why) => {
+])('the options %o are ignored with a warning', async (options, why) => {
   const site = await Site.of({}, 'a1')
   await site.put('a1', 2)
   const doubt = vi.spyOn(site.at('a1'), 'doubt')

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { type Message, ResponseError } from '../../src/core/receiver.ts'
 import { sleep } from '../../src/core/sleep.ts'
-import { FIRST_RUN, notesName, runAfter, runName } from '../../src/events/consumers/runs.ts'
+import { notesName } from '../../src/events/consumers/runs.ts'
 import type { UrlOptions } from '../../src/events/consumers/url-consumer.ts'
 import { wallMs } from '../../src/events/log/key.ts'
 import type { CoordinatorOptions } from '../../src/events/options.ts'
@@ -356,17 +356,4 @@ test("a stopped consumer's dead letters stay a finding, and can be discarded but
   await env.pass(node.deadLetterQueue('nightly').discard())
   expect(await findings()).toEqual([])
   expect(() => node.deadLetterQueue('other')).toThrow("runs no consumer 'other'")
-})
-
-test('the notes and runs that a member on 0.7.0 lists show as one stopped consumer', async () => {
-  const { site, env } = await group()
-  const run = runAfter(FIRST_RUN, '')
-  const names = ['billing', runName('billing', run), notesName('billing')]
-  const stoppedConsumers = names.map((name, lagMs) => ({ name, lagMs }))
-  const page = await site.log('a2').rangeReplicas({ from: '', limit: 1 })
-  vi.spyOn(site.log('a2'), 'rangeReplicas').mockResolvedValue({ ...page, stoppedConsumers })
-  await env.pass(site.at('a1').askPeers(1_000))
-  expect(site.at('a1').status().stoppedConsumers).toEqual([
-    { name: 'billing', lagMs: 1, node: 'a2' },
-  ])
 })

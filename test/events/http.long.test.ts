@@ -57,15 +57,11 @@ async function post(url: string, body: string): Promise<{ status: number; json: 
   return { status: response.status, json: await response.json() }
 }
 
-test.each([
-  ['only its size at first', false, ['?most=65536', '']],
-  ['all of it if that peer is of an earlier release', true, ['?most=65536']],
-])('a read of a long event at a peer gets %s', async (_, ignoresMost, queries) => {
+test('a read of a long event at a peer gets only its size at first', async () => {
   const asked: string[] = []
   const holder = await startNode('holder', (app) =>
     app.addHook('preHandler', async (request) => {
       if (request.method === 'GET') asked.push(new URL(request.url, 'http://a').search)
-      if (ignoresMost) request.query = {}
     }),
   )
   const [key, text] = [generateKey(), JSON.stringify('x'.repeat(65_535))]
@@ -73,7 +69,7 @@ test.each([
   const node = await startNode('reader')
   node.coordinator.addPeer({ id: 'holder', url: holder.url })
   expect(await (await fetch(`${node.url}/_skerry/events/${key}`)).text()).toBe(text)
-  expect(asked).toEqual(queries)
+  expect(asked).toEqual(['?most=65536', ''])
 })
 
 describe('a scan over peers that have a long event', () => {
@@ -81,7 +77,7 @@ describe('a scan over peers that have a long event', () => {
     string,
     string,
   ]
-  type Peer = 'has it' | 'has another text' | 'fails to send it' | 'is of an earlier release'
+  type Peer = 'has it' | 'has another text' | 'fails to send it'
 
   /** Starts peers that each have a long event between two short ones, and a node that has none. */
   async function scanned(peers: readonly Peer[], maxUnreachable = 0) {
@@ -91,7 +87,6 @@ describe('a scan over peers that have a long event', () => {
     for (const [at, peer] of peers.entries()) {
       const { log, url } = await startNode(`p${at}`, (app) => {
         app.addHook('preHandler', async (request, reply) => {
-          if (peer === 'is of an earlier release') delete (request.query as { most?: string }).most
           if (peer === 'fails to send it' && request.url.includes(`/${keys[1]}`))
             await reply.code(500).send()
         })
@@ -112,7 +107,6 @@ describe('a scan over peers that have a long event', () => {
 
   test.each<[Peer[], string[], number]>([
     [['has it', 'has it', 'has it'], ['p0'], 0],
-    [['has it', 'is of an earlier release'], ['p1'], 0],
     [['has another text', 'has it', 'has it'], ['p0', 'p1'], 1],
   ])('gets each text once from %j', async (peers, sent, conflicts) => {
     expect(await scanned(peers)).toEqual({ texts: ['1', 'long', '3'], sent, conflicts })

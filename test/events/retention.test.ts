@@ -124,7 +124,7 @@ describe('events that are older than the retention', () => {
     expect(holders(key)).toHaveLength(2)
     nodes[0].skewMs = 0
 
-    // A node of 0.1.0 doesn't tell where its log begins.
+    // A store that never deletes events doesn't tell where its log begins.
     const { log } = nodes[1].running!
     const range = log.rangeReplicas.bind(log)
     log.rangeReplicas = async (wanted) => ({ ...(await range(wanted)), log: undefined })

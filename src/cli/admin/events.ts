@@ -212,10 +212,6 @@ async function* answerLines(
   const headers = { [END_HEADER]: randomUUID() }
   const asked = { unhurried: true, headers, ...(signal !== undefined && { signal }) }
   const answer = await remote.ask(method, target, asked)
-  if (method === 'GET' && !answer.hasEndMarker) {
-    const advice = 'upgrade it, or compare with another export'
-    writeErr(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
-  }
   if (answer.headers[MEMBERS_HEADER] !== undefined)
     writeErr(
       "warning: the node can't reach the registry, so the events of new members may be missing: repeat this once it can\n",

@@ -27,7 +27,7 @@ export async function decommission(
   await assertJobsCanMove(control, id)
   let report = await untilVerified(ask, id, 'POST')
   if (await isMember(control, id)) {
-    // A member of 0.6.0 or older has not moved its jobs by itself.
+    // A member drains itself only if it has a worker when the handover begins.
     await control.drain(id)
     // A drain may take long. If the decommission was cancelled meanwhile, the member has new events.
     report = await untilVerified(ask, id, 'GET')
@@ -127,7 +127,7 @@ async function askerOf(
     url = urlOf(member)
   }
   const missing = (at: string) => {
-    const why = `the node at ${at} keeps no events, or runs 0.3.0 or older; upgrade it, or without events use drain and leave`
+    const why = `the node at ${at} keeps no events; use drain and leave`
     return skerryError('EVENTS_DECOMMISSION_REFUSED', id, why)
   }
   const remote = new Remote({ ...flags, url }, { missing })

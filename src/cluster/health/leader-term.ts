@@ -64,7 +64,7 @@ export class LeaderTerm {
     this.#workerBeats = workers
     this.#parts = parts
     this.detector = new Detector(parts.options)
-    this.#workforce = new Workforce(parts.env, parts.replica)
+    this.#workforce = new Workforce(parts.replica)
     this.onView(this.#parts.replica.view)
     this.#tick()
   }

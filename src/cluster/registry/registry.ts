@@ -140,14 +140,14 @@ export interface Head {
    */
   readonly isWhole?: boolean
   /**
-   * A random id that changes whenever the registry has lost its data, or knows of a partial loss. Absent if the
-   * registry's server runs Skerry 0.1.
+   * A random id that changes whenever the registry has lost its data, or knows of a partial loss. Without it,
+   * processes don't report such a loss.
    */
   readonly life?: string
   /**
    * A value that changes whenever work keys (names of jobs) are added or removed. If it ends in a space and a
-   * number, that number must count those changes; workers then reload only the slots that changed. Absent if the
-   * registry's server runs Skerry 0.1.
+   * number, that number must count those changes; workers then reload only the slots that changed. Without it,
+   * they reload all their keys regularly.
    */
   readonly keysStamp?: string
   readonly leadership: Leadership

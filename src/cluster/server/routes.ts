@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
 import { REGISTRY_PATH } from '../registry/remote.ts'
 import { EVENT_WARNINGS } from '../event-warnings.ts'
-import type { JoinInput, Member } from '../member.ts'
+import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { scanData, scanJson } from '../../core/json-scan.ts'
 import { memberAsked } from '../../core/mistakes/member.ts'
@@ -106,7 +106,7 @@ function memberRoutes(
     const { body } = request
     // A node with events joins by itself, so a member that comes this way keeps none, unless it says so.
     if (body !== undefined)
-      return membership.cluster.join({ keepsEvents: false, ...fieldsOf(body) } as JoinInput)
+      return membership.cluster.join({ keepsEvents: false, ...fieldsOf(body) } as MemberInput)
     if (idIn(request) === membership.uncheckedCluster.options.id) return membership.rejoin()
     throw skerryError(
       'REQUEST_INVALID',

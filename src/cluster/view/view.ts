@@ -75,13 +75,10 @@ export async function planFor(
       moves: [],
     }
   }
-  const owning = new Set(view.owners)
-  // Version 0.1 drops `hasWorker`, so a member without slots may have no worker.
-  const shares = stays ? workforce.filter(({ id }) => owning.has(id)) : workforce
   // Slots keep their owners if no member can take over.
   const owners =
-    shares.length > 0
-      ? await assigner(view.owners, shares, formerSlotsOf(shares, view))
+    workforce.length > 0
+      ? await assigner(view.owners, workforce, formerSlotsOf(workforce, view))
       : view.owners.map((id) => (after.has(id) ? id : NOBODY))
   const moves = movesBetween(view.owners, owners)
   return { members: withFormerSlots(members, view, owners), left, owners, moves }

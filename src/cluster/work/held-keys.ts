@@ -26,7 +26,7 @@ interface Keys {
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
-  /** Interval between reloads of a worker's keys. Used only with old registries that don't report key changes. */
+  /** Interval between reloads of a worker's keys. Used only with custom registries that don't report key changes. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   readonly #onRead: (slot: number) => void

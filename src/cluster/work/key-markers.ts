@@ -7,8 +7,8 @@ type Marker = 'lost' | 'distributed'
  * Tells all processes whether a registry that has lost its data still lacks job keys. The keys themselves can't tell,
  * since the surviving workers write theirs back.
  *
- * A marker is stored as a key in the slot after the last one, which no worker reads. So it needs nothing new of a
- * registry, also on a node of an earlier release.
+ * A marker is stored as a key in the slot after the last one, which no worker reads. So it needs no method of its
+ * own in a registry.
  */
 export class KeyMarkers {
   readonly #registry: Registry

@@ -104,7 +104,7 @@ export class Worker extends EventStream<WorkerEvent> {
     const { leaseMs, handoverTimeoutMs } = options
     this.id = id
     this.#parts = parts
-    this.#workforce = new Workforce(env, replica)
+    this.#workforce = new Workforce(replica)
     this.#isolation = new Isolation(env, leaseMs)
     this.#keys = new HeldKeys(env, registry, leaseMs, (slot) => this.#jobs?.update(slot))
     // Each heartbeat wakes this task, so its own period matters only while heartbeats fail.

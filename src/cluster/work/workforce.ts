@@ -1,4 +1,3 @@
-import type { Env } from '../../core/env.ts'
 import { type Member, workforceOf } from '../member.ts'
 import type { Session } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
@@ -8,20 +7,11 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/**
- * The delay before a member's `hasWorker` flag is written again, if the write had no effect. A server of Skerry 0.1
- * drops that flag.
- */
-const RETRY_MS = 60_000
-
 /** Records which cluster members run a worker. The record is shared, so that all processes assign work alike. */
 export class Workforce {
-  readonly #env: Pick<Env, 'monotonicMs'>
   readonly #replica: Replica
-  #retryAt = 0
 
-  constructor(env: Pick<Env, 'monotonicMs'>, replica: Replica) {
-    this.#env = env
+  constructor(replica: Replica) {
     this.#replica = replica
   }
 
@@ -70,20 +60,11 @@ export class Workforce {
   }
 
   async #write(changesOf: (members: Member[]) => Member[], term?: number): Promise<void> {
-    let changed: readonly Member[] = []
     const draft = (view: View): Draft | undefined => {
-      changed = changesOf([...view.members.values()])
+      const changed = changesOf([...view.members.values()])
       return changed.length > 0 ? { members: changed } : undefined
     }
-    const now = this.#env.monotonicMs()
-    if (now < this.#retryAt || draft(this.#replica.view) === undefined) return
-    await this.#replica.change(draft, term)
-    if (changed.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
-  }
-
-  #isLost({ id, incarnation, hasWorker }: Member): boolean {
-    const kept = this.#replica.view.members.get(id)
-    return kept?.incarnation === incarnation && (kept.hasWorker ?? false) !== hasWorker
+    if (draft(this.#replica.view)) await this.#replica.change(draft, term)
   }
 }
 

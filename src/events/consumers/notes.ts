@@ -20,7 +20,7 @@ export interface NotedLetter {
   readonly why: string
 }
 
-/** Begins each note. It is above all event keys, so a member on 0.7.0 finds no event that waits for the notes. */
+/** Begins each note. It is above all event keys, so the progress of the notes never counts an event as waiting. */
 const PREFIX = 'r'
 const PAGE_NOTES = 1_000
 /** Escaped, this still fits into the longest key that members exchange. */

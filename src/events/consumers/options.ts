@@ -58,7 +58,6 @@ export const MAX_BATCH_SIZE = 10_000
  */
 export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt): T {
   const { by, maxAttempts } = options
-  // Programs of 0.6.0 may pass settings of their own under these names.
   const worker =
     typeof options.worker?.countUnattendedKeys === 'function' ? options.worker : undefined
   const deadLetter = typeof options.deadLetter === 'function' ? options.deadLetter : undefined

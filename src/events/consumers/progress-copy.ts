@@ -303,7 +303,7 @@ export class ProgressCopy {
       `it needs the progress on ${listed(ids)}`,
       down.length > 0 && `start ${listed(down)}`,
       up.length > 0 &&
-        `calls to ${listed(up)} fail or time out, so check for a crash, overload, a network fault, or version 0.6.0 or older`,
+        `calls to ${listed(up)} fail or time out, so check for a crash, overload or a network fault`,
     ]
     return this.#block(parts.filter((part) => part !== false).join('; '))
   }

@@ -136,7 +136,7 @@ export class Progress {
   /** The keys of the batch that the handler has got, or is about to get. */
   get pending(): string[] {
     const keys = JSON.parse(this.#records.get(this.#keys.pending) ?? '[]') as string[]
-    // An earlier release moves the position, and leaves this record as it is.
+    // The stored record may be older than the position, and then lists keys that are handled.
     return keys.filter((key) => key >= this.#position)
   }
 

@@ -52,7 +52,7 @@ export async function* consumerNames(records: Records): AsyncGenerator<string, v
   }
 }
 
-/** Like {@link consumerNames}, but includes those that last ran on 0.3.0, and so have no count of unread events. */
+/** Like {@link consumerNames}, but includes those whose stored progress has no count of unread events. */
 export async function namesWithProgress(records: Records): Promise<Set<string>> {
   const names = new Set<string>()
   for (const prefix of [PREFIX, 'at/', 'done/']) {

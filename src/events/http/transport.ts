@@ -113,7 +113,6 @@ export class HttpTransport implements PeerTransport {
   }
 
   async peek(peer: Peer, key: string, most: number): Promise<string | number | undefined> {
-    // Expect the whole event too, since earlier releases ignore `most`.
     const reply = await this.#ask(peer, 'GET', `${pathOf(key)}?most=${most}`)
     const bytes = reply.status === 413 ? /"bytes":(\d+)/.exec(reply.body)?.[1] : undefined
     return bytes === undefined ? textIn(reply) : Number(bytes)
@@ -311,7 +310,7 @@ function isPrefixDigest(value: unknown): value is PrefixDigest {
   )
 }
 
-/** True if a peer sent both its current and its proposed retention cutoff. Skerry 0.1 sends neither. */
+/** True if a peer sent both its current and its proposed retention cutoff. */
 function isLogExtent(value: unknown): value is LogExtent {
   const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
   return typeof start === 'string' && typeof droppable === 'string'

@@ -52,10 +52,7 @@ export interface ReplicaRange {
    * already had at that mark.
    */
   readonly since?: string | undefined
-  /**
-   * A lower first key. It replaces `from` at a node that knows exactly which events it has stored after `since`.
-   * Nodes up to 0.6.0 ignore it.
-   */
+  /** A lower first key. It replaces `from` at a node that knows exactly which events it has stored after `since`. */
   readonly lateFrom?: string | undefined
   /** The digest of the reader's own events in this range. A node with exactly those may answer with no rows. */
   readonly unless?: string | undefined
@@ -99,9 +96,9 @@ export interface ReplicaPage {
   readonly isRefilling?: boolean
   /** True if the node is being decommissioned. It accepts no replicas, and those that it has don't count. */
   readonly isLeaving?: boolean
-  /** The consumers that run on the node. Nodes up to 0.3.0 don't send them. */
+  /** The consumers that run on the node. */
   readonly consumers?: readonly ConsumerStatus[] | undefined
-  /** The consumers that have saved progress on the node, but don't run. Nodes up to 0.6.0 don't send them. */
+  /** The consumers that have saved progress on the node, but don't run. */
   readonly stoppedConsumers?: readonly ConsumerStatus[] | undefined
   /** The members that the node knows; absent if it follows no cluster, or does not report them. */
   readonly members?: MemberList | undefined

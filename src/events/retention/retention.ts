@@ -45,7 +45,7 @@ const ABSENCE_SHARE = 0.1
  * Deletes expired events in whole time partitions, consistently across nodes.
  *
  * A partition is deleted only once all nodes agree, so a single fast clock deletes nothing. A node blocks the deletion
- * while it is exporting, or if it runs Skerry 0.1. An unreachable node blocks it for a tenth of the retention period,
+ * while it is exporting, or if it reports no cutoff. An unreachable node blocks it for a tenth of the retention period,
  * and catches up when it returns.
  */
 export class Retention {
@@ -132,8 +132,8 @@ export class Retention {
   }
 
   /**
-   * Asks each reachable peer for its current and its proposed retention cutoff. A peer maps to undefined if its Skerry
-   * release does not report cutoffs.
+   * Asks each reachable peer for its current and its proposed retention cutoff. A peer maps to undefined if its store
+   * never deletes events.
    */
   async #fetchExtents(): Promise<PeerExtents> {
     const { nodes, peers } = this.#host

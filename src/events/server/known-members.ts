@@ -1,4 +1,4 @@
-import { type JoinInput, newMember } from '../../cluster/member.ts'
+import { type MemberInput, newMember } from '../../cluster/member.ts'
 import type { SavedRoster } from '../../cluster/view/roster.ts'
 import { Records } from '../log/records.ts'
 import type { Engine } from '../../store/engine.ts'
@@ -11,7 +11,7 @@ const FORMER = 'former'
 
 const MAX_FORMER = 100
 
-type Located = Pick<JoinInput, 'id' | 'address' | 'port'>
+type Located = Pick<MemberInput, 'id' | 'address' | 'port'>
 
 /** Persists the last known cluster members, for a start while the registry is unreachable or has lost them. */
 export class KnownMembers {
@@ -25,8 +25,8 @@ export class KnownMembers {
   read(): SavedRoster | undefined {
     const text = this.#records.get(LATEST)
     if (text === undefined) return undefined
-    // Earlier releases saved no path, life or version.
-    const members = (JSON.parse(text) as JoinInput[]).map((member) =>
+    // A stored list may lack the paths of its members, its life and its version.
+    const members = (JSON.parse(text) as MemberInput[]).map((member) =>
       newMember({ path: '/readyz', ...member }, 0),
     )
     const version = Number(this.#records.get(VERSION) ?? 0)

@@ -49,12 +49,9 @@ export async function relay(parts: RelayParts, call: RelayedCall): Promise<unkno
 function errorIn({ status, body }: Reply, id: string, url: string): SkerryError {
   const [, code, message] =
     /^\{"code":"(SKERRY_\w+)","message":("(?:[^"\\]|\\.)*")/.exec(body) ?? []
-  // Nodes without the route treat it as a data path, or as the key of an event.
-  if (
-    code === undefined ||
-    /^SKERRY_(PATH_|JSON_|NOT_FOUND|METHOD_|EVENTS_INCOMPLETE)/.test(code)
-  ) {
-    const why = `it answered ${code ?? status}; it must keep events, and be newer than 0.3.0`
+  // A node without events treats the route as a data path.
+  if (code === undefined || /^SKERRY_(PATH_|JSON_|NOT_FOUND|METHOD_)/.test(code)) {
+    const why = `it answered ${code ?? status}; it must keep events`
     return skerryError('EVENTS_MEMBER_UNREACHABLE', id, url, why)
   }
   return new SkerryError(code as SkerryError['code'], status, JSON.parse(message!) as string)

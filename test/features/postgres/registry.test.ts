@@ -44,7 +44,7 @@ describe('the suite', () => {
     registry: registryOf(name),
     other: registryOf(name),
   })
-  registrySuite({ releasedKeys: true, test, create })
+  registrySuite({ test, create })
 })
 
 test('keys and checkpoints may be long, and have any character', async () => {
