@@ -1,24 +1,22 @@
 import { createHash } from 'node:crypto'
 import { createReadStream, existsSync } from 'node:fs'
-import { chmod, readdir, readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { crc32, createGunzip } from 'node:zlib'
 import { plugins } from './plugins.ts'
+import { buildDataDirectory } from './staging.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/errors.ts'
-import { PRIVATE_DIRECTORY } from '../core/mode.ts'
 import { machineEnv } from '../server/machine/env.ts'
 import { Restores } from '../server/devices/recovery/restores.ts'
 import { markUnseen } from '../server/devices/records.ts'
 import { pauseAfterRestore } from '../state/action-pause.ts'
-import { BUILDING, commitMove, finishMove } from '../store/sqlite/building.ts'
 import { FolderVolume } from '../store/folder-volume.ts'
 import { FILES } from '../store/volume.ts'
 import { stepsOf } from '../store/items.ts'
 import { LocalStore } from '../store/local.ts'
 import { RECORD } from '../store/records.ts'
 import { openForCopy } from '../store/sqlite.ts'
-import { makePrivateDirectory } from '../store/sqlite/files.ts'
 import type { StoreEngine } from '../store/store-engine.ts'
 import { type BackupPiece, backupPieces } from '../store/backup/reader.ts'
 import {
@@ -38,9 +36,7 @@ import {
   readFromBackup,
   type UserFiles,
 } from '../server/backup/users.ts'
-import { removeIfEmpty } from '../runtime/empty-folder.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
-import { lockDirectory } from '../store/sqlite/lock.ts'
 
 /**
  * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
@@ -78,38 +74,12 @@ export async function restoreNode(
   const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
   const users =
     tokenFile === undefined ? undefined : await usersFor(tokenFile, dir, manifest, decrypt)
-  const isThere = await readdir(data).then(
-    () => true,
-    () => false,
+  const found = await buildDataDirectory(
+    data,
+    (building) => restoreRecords(piecesIn(file, decrypt), manifest, building, progress),
+    (commit) => (users ? createUserFiles(tokenFile!, users, commit) : commit()),
   )
-  // Records are unpacked inside the directory: a mount can't be replaced, and its parent may not be writable.
-  const building = join(data, BUILDING)
-  // Another restore may be under way there.
-  if (existsSync(building)) (await lockDirectory(building))()
-  try {
-    makePrivateDirectory(data)
-    await rm(building, { recursive: true, force: true })
-    const pieces = piecesIn(file, decrypt)
-    const found = await restoreRecords(pieces, manifest, building, progress)
-    // Only the owner can change the mode of a directory. A restore by another user works without that.
-    await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
-    const unlock = await lockDirectory(data)
-    try {
-      // A node may have been started there meanwhile.
-      await assertVacant(data)
-      const commit = () => commitMove(data)
-      await (users ? createUserFiles(tokenFile!, users, commit) : commit())
-      await finishMove(data)
-    } finally {
-      unlock()
-    }
-    return { manifest, ...found }
-  } catch (error) {
-    await rm(building, { recursive: true, force: true })
-    if (!isThere) await removeIfEmpty(data).catch(() => undefined)
-    if (error instanceof SkerryError) throw error
-    throw skerryErrorFrom(error, 'FILE_FAILED', data, messageOf(error))
-  }
+  return { manifest, ...found }
 }
 
 /** Reads the users of a backup, and checks that they can be restored to `tokenFile`. */
