@@ -1,131 +1,149 @@
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { ONE } from '../../src/core/merge/rule/amount.ts'
-import { versionIn } from '../../src/core/merge/entries.ts'
-import { sumsOf } from '../../src/core/merge/rule/ledger.ts'
-import { ledgerIn } from '../../src/core/merge/encoding/pages.ts'
-import { createServer, type Server } from '../../src/index.ts'
-import { redisStore } from '../../src/redis.ts'
-import { expectFoldsKept } from '../core/merge/fleet.ts'
-import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import type { ServerOptions } from '../../src/index.ts'
+import { scratchDir } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
+import { expectMovedWhole, frozenRedis, NAME_FLAGS } from '../cli/redis/frozen.ts'
+import { startRedisCluster, startSentinel, startTls } from '../features/redis/kinds.ts'
+import { newName, withPostgres } from '../features/postgres/scene.ts'
+import { account, signedIn, statusWith, tokenFileWith } from '../features/users/fleet.ts'
 import { runningNode } from '../server/running.ts'
-import { byTier } from '../support/tiers.ts'
-import { releasedBuild, releasedRedis, RELEASES } from './builds.ts'
+import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
+import { releasedBuild } from './builds.ts'
 
-// Runs a server of an earlier release and a new one on one store, as during an upgrade.
+// Moves the stores that releases kept on Redis into data directories.
 
-const PATH = 'stock/lamp'
-
-let redis: RedisServer
-let stores = 0
-
-beforeAll(async () => {
-  if (whyNoRedis() === undefined) redis = await RedisServer.start()
-})
 beforeEach((context) => {
   const why = whyNoRedis()
   if (why) context.skip(why)
 })
-afterAll(() => redis?.stop())
 
-/** Starts the old server first, so that it holds the lease. */
-async function pair(release: (typeof RELEASES)[number], database: number) {
-  // Outside database 0 their channels differ, so they hear of each other only at the heartbeats of the lease.
-  const leaseMs = database === 0 ? 60_000 : 600
-  const options = { name: `mixed-${stores++}`, leaseMs, timeoutMs: 60_000 }
-  const start = async (create: typeof createServer, store: typeof redisStore) => {
-    const server = await create({ port: 0, store: store(`${redis.url}/${database}`, options) })
-    onTestFinished(() => server.close())
-    await server.listen()
-    return server
-  }
-  const old = { ...(await releasedBuild(release)), ...(await releasedRedis(release)) }
-  return [
-    await start(old.createServer, old.redisStore),
-    await start(createServer, redisStore),
-  ] as const
+const EARLIER =
+  '2a2224f 7deacef af1b43ed d35538e8 26987e77 f2f22282 5e9ff9c4 4de540a1 c3c8d1a7'.split(' ')
+
+test.each(EARLIER)('the store of %s moves off Redis whole', expectMovedWhole)
+
+/** Starts a server of 0.8.0 with its store on Redis. */
+async function serverOn(redis: string, options: ServerOptions = {}) {
+  const { createServer } = await releasedBuild('abd2df5e')
+  const onRedis = { port: 0, redis, ...options }
+  const server = await createServer(onRedis)
+  onTestFinished(() => server.close())
+  await server.listen()
+  return server
 }
 
-/** Watches the entry on each server. Returns a function that waits until all watchers and reads show some data. */
-function watching(...servers: Server[]) {
-  const watches = servers.map(({ state }) => state.watch(PATH)[Symbol.asyncIterator]())
-  return async (data: object) => {
-    for (const { state } of servers) expect((await state.get(PATH))?.data).toEqual(data)
-    for (const watch of watches)
-      await expect.poll(() => watch.next()).toMatchObject({ value: { data } })
-  }
+async function plainRedis(): Promise<string> {
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  return redis.url
 }
 
-const DATABASES = byTier([3], { soak: [0, 3] })
+/** Moves a store as soon as Redis has noticed that its servers are gone, and returns the data directory. */
+async function moved(url: string, ...flags: string[]): Promise<string> {
+  const data = scratchDir()
+  const restore = () => run(['restore', url, '--data', data, ...flags])
+  await expect.poll(restore).toMatchObject({ code: 0, stderr: '' })
+  return data
+}
 
-test.each(RELEASES.flatMap((release) => DATABASES.map((database) => [release, database] as const)))(
-  'a server of %s and a new one read, patch and watch one entry in database %i',
-  async (release, database) => {
-    const [old, next] = await pair(release, database)
-    await old.state.set(PATH, { left: 10 })
-    const allShow = watching(old, next)
-    await allShow({ left: 10 })
-    await next.state.patch(PATH, { price: { net: 5 } })
-    await next.state.add(PATH, { left: -1 })
-    await allShow({ left: 9, price: { net: 5 } })
-    await old.state.patch(PATH, { name: 'lamp' })
-    await allShow({ left: 9, price: { net: 5 }, name: 'lamp' })
-  },
-)
-
-test('additions on a server of af1b43ed, a new one and a linked node all count once', async () => {
-  const [old, next] = await pair('af1b43ed', 0)
-  const sale = { kind: 'add', path: PATH, data: '{"left":-1}', stamp: next.store.time() } as const
-  expect(await next.state.text.deliver('c'.repeat(32), [sale])).toEqual(['written'])
-  expect(await old.state.get(PATH)).toBe(null)
-  await old.state.set(PATH, { left: 100 })
+test('a follower resumes at the moved node, and sends what it wrote meanwhile', async () => {
+  const url = await plainRedis()
+  const old = await serverOn(url)
+  const { port } = new URL(old.url)
   const shop = await runningNode({ leader: old.url })
-  await expect.poll(() => shop.state.get(PATH)).not.toBe(null)
-  const all = [next, old, shop]
-  for (let round = 0; round < 10; round++)
-    await Promise.all(all.map(({ state }) => state.add(PATH, { left: -1 })))
-  for (const { state } of all)
-    await expect.poll(() => state.get(PATH)).toMatchObject({ data: { left: 70 } })
+  await old.state.set('stock/lamp', { left: 10 })
+  await old.state.add('stock/lamp', { left: -1 })
+  await expect.poll(() => shop.state.get('stock/lamp')).toMatchObject({ data: { left: 9 } })
+  const { epoch } = old.store
+  await old.close()
+  await shop.state.add('stock/lamp', { left: -2 })
+
+  const office = await runningNode({ memory: false, data: await moved(url), port: Number(port) })
+  await office.state.add('stock/lamp', { left: -3 })
+  for (const { state } of [office, shop])
+    await expect.poll(() => state.get('stock/lamp')).toMatchObject({ data: { left: 4 } })
+  expect(office.id).toBe(old.id)
+  expect(office.store.epoch).toBe(epoch)
 })
 
-test('a key counts once, though a server of af1b43ed has written the entry since', async () => {
-  const [old, next] = await pair('af1b43ed', 0)
-  await next.state.set(PATH, { left: 10 })
-  const sale = { op: 'patch', form: 'add', path: PATH, data: '{"left":-1}' } as const
-  for (let round = 0; round < 2; round++) {
-    await next.state.text.perform({ ...sale, idempotencyKey: 'k' })
-    await old.state.add(PATH, { left: -1 })
-    await next.state.patch(PATH, { round })
+test('users stay signed in', async () => {
+  const url = await plainRedis()
+  const { path: tokenFile } = await tokenFileWith({ people: [await account('ada')] })
+  const old = await serverOn(url, { tokenFile })
+  const token = await signedIn(old, 'ada')
+  await old.close()
+  const node = await runningNode({ memory: false, data: await moved(url), tokenFile })
+  expect(await statusWith(node, token)).toBe(200)
+})
+
+test('a store of many pages, and of entries that exceed a page, moves whole', async () => {
+  const url = await plainRedis()
+  const old = await serverOn(url)
+  for (let from = 0; from < 2500; from += 500) {
+    const paths = Array.from({ length: 500 }, (_, at) => `small/${from + at}`)
+    await old.state.batch(paths.map((path) => ({ op: 'set', path, data: { path } })))
   }
-  expect((await next.state.get(PATH))?.data).toEqual({ left: 7, round: 1 })
+  for (let at = 0; at < 12; at++) await old.state.set(`large/${at}`, 'x'.repeat(900_000))
+  await old.state.delete('small/1*')
+  const byPath = { orderBy: '$path' } as const
+  const before = await old.state.list('*/*', byPath)
+  await old.close()
+  const { state, store } = await runningNode({ memory: false, data: await moved(url) })
+  expect(await state.list('*/*', byPath)).toEqual(before)
+  expect((await store.digest('**')).count(0, 0)).toBe(2512)
 })
 
-test('a new server keeps idempotency keys and folded rows in the store', async () => {
-  const [, next] = await pair('af1b43ed', 0)
-  await expectFoldsKept(next, () => next)
+/** Checks that a store is refused while its server runs, and moves afterwards. */
+async function expectMovedAfterStop(url: string): Promise<void> {
+  const old = await serverOn(url)
+  await old.state.set('a', 1)
+  const refused = await run(['restore', url, '--data', scratchDir()])
+  expect(refused.stderr).toContain('SKERRY_REDIS_STORE_IN_USE')
+  const unknown = await run(['restore', url, '--data', scratchDir(), '--name', 'other'])
+  expect(unknown.stderr).toContain('it has these: --name default --prefix skerry')
+  await old.close()
+  const { state } = await runningNode({ memory: false, data: await moved(url) })
+  expect(await state.get('a')).toMatchObject({ data: 1 })
+}
+
+test('a store moves off database 2', async () => expectMovedAfterStop(`${await plainRedis()}/2`))
+
+test('a store moves off Redis Cluster', async () => {
+  const kind = await startRedisCluster()
+  onTestFinished(() => kind.stop())
+  await expectMovedAfterStop(`redis+cluster://${kind.options.cluster!.join()}`)
 })
 
-test('a new server reads the whole ledger back', async () => {
-  const [, next] = await pair('af1b43ed', 0)
-  await next.state.set(PATH, { left: 10 })
-  const written = await next.state.text.patch(PATH, '{"left":-1}', { form: 'add' })
-  expect(await next.store.newest(PATH)).toEqual(written)
+test('a store moves off a master with sentinels', async () => {
+  const kind = await startSentinel()
+  onTestFinished(() => kind.stop())
+  await expectMovedAfterStop(`redis+sentinel://${kind.options.sentinel!.nodes.join()}/main`)
 })
 
-test('a server of af1b43ed adds to a long ledger, also after a stocktake', async () => {
-  const [old, next] = await pair('af1b43ed', 0)
-  const sales = Array.from(
-    { length: 50 },
-    () => ({ op: 'add', path: PATH, data: { left: -1 } }) as const,
-  )
-  for (const left of [500, 300]) {
-    await next.state.set(PATH, { left })
-    for (let batch = 0; batch < 3; batch++) await next.state.batch(sales)
-    const ledger = (await next.store.newest(PATH))!
-    expect((await old.state.add(PATH, { left: -1 })).data).toEqual({ left: left - 151 })
-    // A peer returns the rows, which the old server has replaced by their tally.
-    await next.store.merge([ledger], { peer: '' })
-    const { pages } = versionIn((await next.store.newest(PATH))!)
-    expect(sumsOf(ledgerIn(pages)).get('left')).toBe(-151n * ONE)
-    expect((await next.state.get(PATH))?.data).toEqual({ left: left - 151 })
-  }
+test('a store moves over TLS, with the authority of --connection', async (context) => {
+  const kind = await startTls()
+  if (typeof kind === 'string') return context.skip(kind)
+  onTestFinished(() => kind.stop())
+  const old = await serverOn(kind.servers[0]!.url)
+  await old.close()
+  const file = join(scratchDir(), 'connection.json')
+  writeFileSync(file, JSON.stringify({ tls: { ca: readFileSync(kind.certificate, 'utf8') } }))
+  const data = await moved(kind.options.url!, '--connection', file)
+  expect((await runningNode({ memory: false, data })).id).toBe(old.id)
+})
+
+describe('with PostgreSQL', () => {
+  const postgres = withPostgres()
+
+  test('the directory of a moved store moves on into PostgreSQL', async () => {
+    const { url } = await frozenRedis('abd2df5e')
+    const shared = { memory: false, postgres: postgres.url, postgresName: newName() }
+    await runningNode({ ...shared, data: await moved(url, ...NAME_FLAGS) })
+    const second = await runningNode({ ...shared, data: scratchDir() })
+    expect(second.id).toBe('office')
+    expect(await second.state.get('stock/lamp')).toMatchObject({ data: { left: 7 } })
+    expect(second.store.withheldCount).toBe(1)
+  })
 })
