@@ -46,7 +46,7 @@ export const RUN_ELSEWHERE = [
   ['docs/features/postgres.md', 'SELECT store', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--postgres-replace', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],
-  ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
+  ['docs/features/redis.md', 'ACL SETUSER', 'test/cluster/redis/connection.long.test.ts'],
   ['docs/sync.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   [
     'docs/operate/backup.md',

@@ -8,7 +8,7 @@ const USES = [
     tried: '>=6.0.0 <6.3.0',
     file: 'src/cluster/redis/sentinel.ts',
     sign: /connectToSentinel|resolveMaster/,
-    test: 'test/features/redis/connection.long.test.ts',
+    test: 'test/cluster/redis/connection.long.test.ts',
   },
   {
     dependency: 'ws',

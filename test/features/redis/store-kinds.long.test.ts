@@ -7,7 +7,7 @@ import {
   resolveRedisOptions,
 } from '../../../src/features/redis/store/options.ts'
 import { put, seen, set } from '../../../src/testing/store/scene.ts'
-import { type RedisKind, startRedisCluster, startSentinel } from './kinds.ts'
+import { type RedisKind, startRedisCluster, startSentinel } from '../../cluster/redis/kinds.ts'
 import { pollBeating } from './place.ts'
 import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { type RedisServer, until, whyNoRedis } from '../../support/redis-server.ts'
