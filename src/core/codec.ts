@@ -21,7 +21,7 @@ export function pack(value: Packable): Uint8Array {
   if (packed.buffer.byteLength < SHARED_BYTES_MAX) return packed
   // Rewind the encoder, so that it reuses this space. It would replace a full buffer by another large one.
   packr.position -= packed.length
-  // Copy into a Buffer, since the Redis client accepts no other byte arrays.
+  // The copy has the same class as a short result.
   return (packed.constructor as Uint8ArrayConstructor).from(packed)
 }
 
@@ -68,7 +68,8 @@ export function readAuthor(value: unknown): AuthorFields {
 }
 
 /**
- * Decodes and validates an {@link entryTuple}, or one of `SharedTuples`.
+ * Decodes and validates an {@link entryTuple}. Withheld versions and records from Redis, as stored up to 0.8.0, have
+ * merge metadata of format 4 in the usual field, and the real ones in a ninth.
  * @throws SKERRY_CODEC_INVALID if a field has the wrong type or range
  */
 export function readEntry(value: unknown): Entry {

@@ -8,12 +8,10 @@ import { networkFileSystemOf } from '../store/sqlite/network.ts'
 /** Maximum number of damaged records listed by name in one log message. */
 const MAX_NAMED = 5
 
-export const MEDIA = { redis: 'Redis', postgres: 'PostgreSQL' }
-
 /** Logs when the store's disk stops or resumes accepting writes, and when damage is found on it. */
 export function logDisk(logger: Logger, { disk }: Pick<Store, 'disk'>): void {
   if (disk === undefined) return
-  const medium = disk.medium ? MEDIA[disk.medium] : 'the disk'
+  const medium = disk.medium ? 'PostgreSQL' : 'the disk'
   const log: TroubleListener = (trouble) => {
     if (trouble === undefined) return logger.info({}, `${medium} is writable again`)
     const { kind, why } = trouble

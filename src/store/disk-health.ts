@@ -25,13 +25,11 @@ export interface Space {
 
 export interface DiskHealth {
   /** Set if the data is stored in a database server instead of on a local disk. */
-  readonly medium?: 'redis' | 'postgres' | undefined
+  readonly medium?: 'postgres' | undefined
   /** The settings of PostgreSQL that may lose data. */
   readonly risks?: readonly string[] | undefined
   /** Says where this server keeps writes that its database has lost. Unlike a loss, that outlasts a restart. */
   readonly unrescued?: string | undefined
-  /** Used and free memory of Redis, if it has a memory limit. */
-  readonly space?: Space | undefined
   /** The reason why writes are currently rejected, if any. The store recovers automatically. */
   readonly trouble: Trouble | undefined
   /** How long the commit in flight has taken so far. A disk that hangs reports no error, so only this shows it. */

@@ -162,12 +162,16 @@ export function patternRange(pattern: string): EngineRange {
 /** Marks an encoded record as having no future-dated version. Needed as a placeholder when further fields follow. */
 const NOT_DEFERRED = false
 
-export function packStored(
-  { entry, seq, from, visibleEntry, replaced }: StoredVersion,
-  tupleOf = entryTuple,
-): Uint8Array {
-  const tuple: Packable[] = [tupleOf(entry), seq, from]
-  if (visibleEntry !== undefined) tuple.push(visibleEntry === null ? null : tupleOf(visibleEntry))
+export function packStored({
+  entry,
+  seq,
+  from,
+  visibleEntry,
+  replaced,
+}: StoredVersion): Uint8Array {
+  const tuple: Packable[] = [entryTuple(entry), seq, from]
+  if (visibleEntry !== undefined)
+    tuple.push(visibleEntry === null ? null : entryTuple(visibleEntry))
   if (replaced !== undefined) {
     if (visibleEntry === undefined) tuple.push(NOT_DEFERRED)
     tuple.push(replacedTuple(replaced))

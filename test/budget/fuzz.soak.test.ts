@@ -4,7 +4,7 @@ import type { NodeStatus } from '../../src/server/health/health.ts'
 import { account, signedIn, tokenFileWith } from '../features/users/fleet.ts'
 import { directory } from '../server/directory.ts'
 import { firstSeed } from '../support/tiers.ts'
-import { CappedNode, IS_BY_HAND, pipeline, startRedis, WITH_EVENTS } from './node.ts'
+import { CappedNode, IS_BY_HAND, pipeline, WITH_EVENTS } from './node.ts'
 import { type Ask, MAX_MANY, PATHS, USER, Requests } from './requests.ts'
 import { LARGEST } from './shapes.ts'
 
@@ -16,9 +16,6 @@ const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? WAYS.length)
 
 /** A run by hand fills `many/*` to the limit. Otherwise `bulk.soak.test.ts` does that. */
 const CROWD = IS_BY_HAND ? MAX_MANY : 1000
-
-/** On Redis, a batch changes at most 20,000 paths. It may have 1,000 writes beside its glob. */
-const MAX_MANY_ON_REDIS = 19_000
 
 /** BUDGET_ALIKE sends so many requests of one way at once, and makes each entry the largest before. */
 const ALIKE_AT_ONCE = Number(env['BUDGET_ALIKE'] ?? 0)
@@ -116,27 +113,19 @@ test('a node with users refuses a flood of wrong sign-ins, and stays up', async 
   await node.assertAlive()
 })
 
-test.for([
-  ['a disk', REQUESTS],
-  // The ways in are the same on both stores, so one round is enough to try those of Redis.
-  ['Redis', IS_BY_HAND ? REQUESTS : REQUESTS_OF_ROUND],
-] as const)(
-  `on %s, a node and its peer stay up and in step through %i valid requests of seed ${SEED}`,
+test(
+  `a node and its peer stay up and in step through ${REQUESTS} valid requests of seed ${SEED}`,
   { timeout: 300_000 + REQUESTS * 10_000 },
-  async ([store, count], { skip }) => {
-    const redis = store === 'Redis' ? await startRedis(skip) : undefined
-    const place = redis
-      ? { redis: redis.url, history: {} }
-      : { data: await directory(), ...CLUSTER }
-    const crowd = redis ? Math.min(CROWD, MAX_MANY_ON_REDIS) : CROWD
+  async () => {
+    const place = { data: await directory(), ...CLUSTER }
     const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
     const watching = await node.socket()
     const watch = (path: string, id: number) =>
       watching.send(JSON.stringify({ id, op: 'watch', path }))
     for (let id = WATCHED.length; id < 1000; id++) watch(`bulk/${id}/*`, id)
     await node.socket('ranked/*')
-    const tail = redis ? undefined : await node.stream('_skerry/events/tail')
-    tail?.resume()
+    const tail = await node.stream('_skerry/events/tail')
+    tail.resume()
     const requests = new Requests(SEED, IS_AT_LIMITS)
     // Use a separate random generator, since races decide which entries are missing.
     const refills = new Requests(-SEED)
@@ -148,15 +137,15 @@ test.for([
       return statusOf(node, ask)
     }
     const statuses = new Map<number, number>()
-    for (let sent = 0; sent < count;) {
+    for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
       // Renew the watches, since the node ends those that outgrow its memory.
       WATCHED.forEach(watch)
-      await node.fill('many', requests.crowd(crowd))
+      await node.fill('many', requests.crowd(CROWD))
       const id = (requests.peer = `peer${sent}`)
       const linking = { id, peers: [node.url], keys: KEYS }
       const peer = await CappedNode.start({ ...linking, entries: PEER_ENTRIES })
-      for (const end = Math.min(sent + REQUESTS_OF_ROUND, count); sent < end; sent += AT_ONCE) {
+      for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
         const way = ALIKE_AT_ONCE > 0 ? requests.nextWay() : undefined
         if (way) await enlarge(node)
         const asks = Array.from({ length: AT_ONCE }, () => (way ?? requests.nextWay())())
@@ -169,9 +158,8 @@ test.for([
         })
         for (const status of answers) statuses.set(status, (statuses.get(status) ?? 0) + 1)
         const what = [...asks, ...linked].map((ask, at) => `${answers[at]} ${described(ask)}`)
-        // 501: a store on Redis has neither history nor backup.
         expect(
-          answers.filter((status) => status >= 500 && status !== 501),
+          answers.filter((status) => status >= 500),
           what.join(),
         ).toEqual([])
         requests.version = (await node.versionOf('box/a')) ?? requests.version
@@ -183,7 +171,7 @@ test.for([
       expect(await node.status('GET', `_skerry/audit?node=${id}`)).toBe(200)
       await peer.kill()
     }
-    expect(tail?.destroyed, 'the tail was cut off').not.toBe(true)
-    expect(statuses.get(200)).toBeGreaterThan(count / 2)
+    expect(tail.destroyed, 'the tail was cut off').not.toBe(true)
+    expect(statuses.get(200)).toBeGreaterThan(REQUESTS / 2)
   },
 )

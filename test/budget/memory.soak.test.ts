@@ -1,6 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, PATIENCE, scaled, startRedis } from './node.ts'
+import { CappedNode, PATIENCE, scaled } from './node.ts'
 import { wide } from './shapes.ts'
 
 /** So many long texts exceed the heap, so a node that keeps them all ends. */
@@ -141,33 +141,23 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
   },
 }
 
-/** The cases that reach Redis's own cache and lists. The others run the same code on both stores. */
-const ON_REDIS = /batch/
+async function start() {
+  return CappedNode.scaled({ memory: false, keys: ['box/*'], data: await directory() })
+}
 
-describe.for(['a disk', 'Redis'])('on %s', (store) => {
-  const casesOf = (table: object) =>
-    Object.keys(table).filter((name) => store !== 'Redis' || ON_REDIS.test(name))
-
-  async function start(skip: (why?: string) => void) {
-    const place =
-      store === 'Redis' ? { redis: (await startRedis(skip)).url } : { data: await directory() }
-    return CappedNode.scaled({ memory: false, keys: ['box/*'], ...place })
+test('a short entry does not keep the long text that it came in', PATIENCE, async () => {
+  const node = await start()
+  let written = 0
+  for (const way of Object.keys(PARTS)) {
+    await assertNotKept(node, () => PARTS[way]!(node, pathOf(written++)), way)
+    expect((await node.send('GET', 'box/*')).text.split(SHORT), way).toHaveLength(written + 1)
   }
+})
 
-  test('a short entry does not keep the long text that it came in', PATIENCE, async ({ skip }) => {
-    const node = await start(skip)
-    let written = 0
-    for (const way of casesOf(PARTS)) {
-      await assertNotKept(node, () => PARTS[way]!(node, pathOf(written++)), way)
-      expect((await node.send('GET', 'box/*')).text.split(SHORT), way).toHaveLength(written + 1)
-    }
-  })
-
-  test.for(casesOf(LOADS))('%s stay within the heap', PATIENCE, async (load, { skip }) => {
-    const node = await start(skip)
-    await LOADS[load]!(node)
-    expect(await node.status('GET', 'healthz')).toBe(200)
-  })
+test.for(Object.keys(LOADS))('%s stay within the heap', PATIENCE, async (load) => {
+  const node = await start()
+  await LOADS[load]!(node)
+  expect(await node.status('GET', 'healthz')).toBe(200)
 })
 
 // These two keep their full size: a backlog forms only while the node works more slowly than messages arrive.

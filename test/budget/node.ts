@@ -9,7 +9,6 @@ import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import type { ServerOptions } from '../../src/index.ts'
 import { bundledProgram } from '../support/programs.ts'
-import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
 import { PATIENT_EVENTS } from '../server/running.ts'
 
 /** The options of tests at the limits, which a busy machine makes slow. */
@@ -57,8 +56,6 @@ export interface CappedOptions extends ServerOptions {
   readonly entries?: number
   /** The timestamp up to which tombstones count as collected. A peer's older versions are withheld. */
   readonly horizon?: number
-  /** The address of a Redis that keeps the data. */
-  readonly redis?: string
 }
 
 /** Sends requests on one connection without waiting for answers; resolves to their statuses. */
@@ -72,15 +69,6 @@ export async function pipeline(url: string, requests: readonly Plain[]): Promise
   socket.write(texts.join(''))
   const answers = await readAll(socket)
   return Array.from(answers.matchAll(/HTTP\/1\.1 (\d+)/g), ([, status]) => Number(status))
-}
-
-/** Starts a Redis for one test, or skips that test if the machine has none. */
-export async function startRedis(skip: (why?: string) => void): Promise<RedisServer> {
-  if (whyNoRedis()) skip(whyNoRedis())
-  // Spare Redis from compressing all its data anew whenever its log has doubled.
-  const redis = await RedisServer.start('--auto-aof-rewrite-percentage', '0')
-  onTestFinished(() => redis.stop())
-  return redis
 }
 
 /** A node in a process of its own, with a limited heap. */

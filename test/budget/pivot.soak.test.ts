@@ -1,6 +1,7 @@
 import { get } from 'node:http'
 import { expect, test } from 'vitest'
-import { CappedNode, members, PATIENCE, type Plain, scaled, startRedis } from './node.ts'
+import { directory } from '../server/directory.ts'
+import { CappedNode, members, PATIENCE, type Plain, scaled } from './node.ts'
 import { wide } from './shapes.ts'
 
 /** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */
@@ -12,13 +13,12 @@ const posted = (path: string, created: number, data: string): Plain => [
   `{"created":${created},"data":${data}}`,
 ]
 
-async function nodeOnRedis(skip: (why?: string) => void, keys: string[]): Promise<CappedNode> {
-  const redis = await startRedis(skip)
-  return CappedNode.scaled({ memory: false, keys, redis: redis.url })
+async function nodeOnDisk(keys: string[]): Promise<CappedNode> {
+  return CappedNode.scaled({ memory: false, keys, data: await directory() })
 }
 
-test('short pivot writes over long entries stay within the heap', PATIENCE, async ({ skip }) => {
-  const node = await nodeOnRedis(skip, ['long/*'])
+test('short pivot writes over long entries stay within the heap', PATIENCE, async () => {
+  const node = await nodeOnDisk(['long/*'])
   const paths = Array.from({ length: 20 }, (_, at) => `long/${at}`)
   for (const path of paths) await node.status('POST', path, LONG)
   for (const outdated of [
@@ -34,8 +34,8 @@ test('short pivot writes over long entries stay within the heap', PATIENCE, asyn
 test(
   'followers that pull a long entry, alone or as a change, and read nothing do not fill the heap',
   PATIENCE,
-  async ({ skip }) => {
-    const node = await nodeOnRedis(skip, ['long/*', 'single'])
+  async () => {
+    const node = await nodeOnDisk(['long/*', 'single'])
     const { place } = JSON.parse((await node.send('GET', '_pivot/activity/long')).text) as {
       place: string
     }

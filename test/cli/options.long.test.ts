@@ -186,13 +186,8 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     ['an unknown variable', [], { SKERRY_LEADR: 'x' }, /^SKERRY_OPTION_UNKNOWN: .*SKERRY_LEADR/],
     ['a malformed variable', [], { SKERRY_PORT: '' }, /^SKERRY_OPTION_INVALID: .*SKERRY_PORT/],
     ['a superfluous word', ['twice'], {}, /too many arguments/],
-    [
-      'Redis and a directory',
-      ['--redis=redis://h', '--data=d'],
-      {},
-      /^SKERRY_OPTION_INVALID: .*--redis/,
-    ],
-    ['a name on no Redis', ['--redis-name=x'], {}, /^SKERRY_OPTION_INVALID: .*--redis/],
+    ['a store on Redis', ['--redis=redis://h'], {}, /^SKERRY_OPTION_REMOVED: .*skerry restore/],
+    ['its name', [], { SKERRY_REDIS_NAME: 'x' }, /^SKERRY_OPTION_REMOVED: .*skerry restore/],
     ['an issuer without keys', ['--jwt-issuer=x'], {}, /^SKERRY_OPTION_INVALID: .*--jwks/],
   ]
   test.each(cases)('%s', async (_name, args, env, said) => {
@@ -201,9 +196,9 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     expect(failure?.exitCode).toBe(2)
   })
 
-  test('a process with a wrong URL of Redis prints that line alone, without the password', async () => {
-    const { code, stdout, stderr } = await runProcess(['serve', '--redis=http://:pw@h'])
-    expect(stderr).toMatch(/^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/)
+  test('a process with a store on Redis prints that line alone, without the password', async () => {
+    const { code, stdout, stderr } = await runProcess(['serve', '--redis=redis://:pw@h'])
+    expect(stderr).toMatch(/^SKERRY_OPTION_REMOVED: (?!.*pw).*--redis/)
     expect(stderr.trimEnd()).not.toContain('\n')
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
   })

@@ -9,7 +9,7 @@ test('a report keeps each field that it knows, and no other', () => {
     ...{ id: 'b', linked: true, sinceMs: 2, endedMs: 3, leads: true, durable: false },
     ...{ clockOffsetMs: -4, missing: 5, behindSinceMs: 6, more: true, replacedBy: 'c' },
   }
-  const disk = { state: 'full', refusingSinceMs: 7, used: 0.5, damaged: 8, medium: 'redis' }
+  const disk = { state: 'full', refusingSinceMs: 7, used: 0.5, damaged: 8, medium: 'postgres' }
   const known = {
     version: '1.0',
     app: 'f00d',

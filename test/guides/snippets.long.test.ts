@@ -12,7 +12,6 @@ import * as events from '../../src/events.ts'
 import * as skerry from '../../src/index.ts'
 import * as postgres from '../../src/postgres.ts'
 import * as react from '../../src/react.ts'
-import * as redis from '../../src/redis.ts'
 import * as tanstack from '../../src/tanstack.ts'
 import * as vue from '../../src/vue.ts'
 import * as yjs from '../../src/yjs.ts'
@@ -57,7 +56,7 @@ const doors = new Map<string, object>([
   ['skerry/tanstack', tanstack],
   ['skerry/yjs', yjs],
 ])
-for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, redis, vue }))
+for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, vue }))
   doors.set(`skerry/${name}`, door)
 
 async function importsOf({ code, dir }: Scene): Promise<Record<string, unknown>> {

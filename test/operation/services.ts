@@ -1,4 +1,3 @@
-import { Redis } from 'ioredis'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -6,7 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { scratchDir } from '../cli/command.ts'
 import { freePort } from '../support/free-port.ts'
-import { read, root } from '../repo/sources.ts'
+import { root } from '../repo/sources.ts'
 
 /** Runs a program until the test ends, in a directory with the file `config`. */
 function service(command: string, args: readonly string[], config: string): void {
@@ -18,29 +17,6 @@ function service(command: string, args: readonly string[], config: string): void
     child.kill('SIGKILL')
     await ended
   })
-}
-
-async function redisServer(config: string, ...flags: string[]) {
-  const port = await freePort()
-  service('redis-server', ['./config', ...flags], `${config}\nbind 127.0.0.1\nport ${port}\n`)
-  // Commands wait until the server listens.
-  const client = new Redis(port, '127.0.0.1').on('error', () => undefined)
-  onTestFinished(() => client.disconnect())
-  return { port, client }
-}
-
-/** Starts three Redis and three sentinels from the files in `deploy/redis`. */
-export async function redisWithSentinels() {
-  const config = read('deploy/redis/redis.conf')
-  const { port, client } = await redisServer(config)
-  for (let n = 0; n < 2; n++) await redisServer(`${config}replicaof 127.0.0.1 ${port}`)
-  await expect.poll(() => client.info('replication')).toContain('min_slaves_good_slaves:2')
-  const watching = read('deploy/redis/sentinel.conf').replace('redis-1 6379', `127.0.0.1 ${port}`)
-  const sentinels = await Promise.all([1, 2, 3].map(() => redisServer(watching, '--sentinel')))
-  return {
-    address: `redis+sentinel://${sentinels.map((each) => `127.0.0.1:${each.port}`).join()}/main`,
-    failOver: () => sentinels[0]!.client.call('SENTINEL', 'FAILOVER', 'main'),
-  }
 }
 
 interface Alert {

@@ -10,7 +10,6 @@ const PARTS = ['cluster', 'events', ...FEATURES]
 /** The features that a feature may import. */
 const NEEDS: Record<string, readonly string[]> = {
   dashboard: ['status'],
-  redis: ['cluster'],
   rollouts: ['status'],
 }
 

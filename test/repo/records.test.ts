@@ -11,7 +11,6 @@ const NAME =
 
 /** These files take every name from their callers. */
 const GENERIC = [
-  'src/features/redis/store/store.ts',
   'src/features/users/records.ts',
   'src/store/commit/group.ts',
   'src/store/local.ts',

@@ -74,7 +74,7 @@ test('a node loads what only some nodes need when it turns out to be one of them
     '@fastify/rate-limit',
   ]
   expect(packages.filter((name) => rare.includes(name))).toEqual([])
-  expect(files.filter((path) => /^src\/(events|features\/redis\/store)\//.test(path))).toEqual([
+  expect(files.filter((path) => path.startsWith('src/events/'))).toEqual([
     'src/events/plugin.ts',
     'src/events/server/table.ts',
   ])

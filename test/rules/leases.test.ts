@@ -3,7 +3,6 @@ import { Cluster } from '../../src/cluster/cluster.ts'
 import { resolveClusterOptions } from '../../src/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import type { Env } from '../../src/core/env.ts'
-import { Lease } from '../../src/features/redis/store/lease.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { filesBelow, read } from '../repo/sources.ts'
 
@@ -37,23 +36,6 @@ const HOLDERS: Readonly<Record<string, Holder>> = {
     const worker = cluster.worker('a')
     void worker.start()
     return () => worker.rights().length > 0
-  },
-  'src/features/redis/store/lease.ts': async (travel) => {
-    const keyspace = {
-      script: () => travel().then(() => '1'),
-      beat: () => travel().then(() => ({ lease: { holder: 'here', term: '1', beat: '1' } })),
-    }
-    const lease = new Lease(keyspace as never, LEASE_MS, {
-      ...{
-        server: 'here',
-        newRun: () => 'run',
-        onBeat: async () => undefined,
-        won: async () => undefined,
-      },
-      ...{ ready: nothing, lost: nothing, failed: nothing },
-    })
-    void lease.open({ lease: { holder: '', term: '0', beat: '0' } } as never)
-    return () => lease.holds
   },
 }
 

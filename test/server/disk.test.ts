@@ -42,7 +42,7 @@ function storeWith(given: Partial<DiskHealth> = {}) {
 
 test.each([
   [{}, 'the disk'],
-  [{ medium: 'redis' }, 'Redis'],
+  [{ medium: 'postgres' }, 'PostgreSQL'],
 ] as const)('the log reports when %j stops and resumes accepting writes', (disk, name) => {
   const [{ logger, lines }, { store, become }] = [logbook(), storeWith(disk)]
   logDisk(logger, store)
@@ -93,12 +93,11 @@ test('the status adds up the damage of all databases, and lists twenty records',
 test('the report to peers keeps the time since which writes are refused, even if the reason changes', () => {
   const [env, changed] = [new VirtualEnv(), vi.fn()]
   const nowMs = () => Number(env.now() / 1_000_000n)
-  const space = { usedBytes: 2, freeBytes: 1 }
-  const { store, become, damage } = storeWith({ medium: 'redis', space, trouble: FULL })
+  const { store, become, damage } = storeWith({ medium: 'postgres', trouble: FULL })
   const [disk, refusingSinceMs] = [new DiskSpace(env, store, undefined, changed), nowMs()]
-  const told = { used: 0.67, medium: 'redis', refusingSinceMs }
+  const told = { medium: 'postgres', refusingSinceMs }
   env.advance(1000)
-  expect([disk.space, disk.report]).toEqual([space, { ...told, state: 'full' }])
+  expect(disk.report).toEqual({ ...told, state: 'full' })
   become(FAILED)
   damage.become({ count: 3 })
   expect(disk.report).toEqual({ ...told, state: 'failed', damaged: 3 })

@@ -34,7 +34,7 @@ test.each<[ServerConfig, string]>([
   [{ maxRequestsPerMinute: -1 }, 'at least 0'],
   [{ compress: 'often' as never }, 'auto'],
   [{ onConflict: 1 as never }, 'a function'],
-  [{ store: {} as never }, 'redisStore'],
+  [{ store: {} as never }, 'postgresStore'],
 ])('the options of row %# are refused', (options, why) => {
   expect(() => resolveOptions(options)).toThrow(
     expect.objectContaining({ code: 'SKERRY_OPTION_INVALID', message: containing(why) }),

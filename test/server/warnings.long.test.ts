@@ -179,8 +179,7 @@ test.for<[string, ServerOptions, number]>([
 })
 
 test('a full store says that deletes replicate', () => {
-  for (const { message } of [skerryError('STORE_FULL', 'no space'), skerryError('REDIS_FULL')])
-    expect(message).toContain('on linked nodes too')
+  expect(skerryError('STORE_FULL', 'no space').message).toContain('on linked nodes too')
 })
 
 test.for(['set', 'patch', 'delete'] as const)(

@@ -5,7 +5,6 @@ import type { Store } from '../../src/store/store.ts'
 import { type KeyLag, LagSurvey, MIN_PAUSE_MS, MAX_LAG_CHANGES } from '../../src/sync/peers/lag.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
@@ -248,26 +247,4 @@ test('the lag figures stay unchanged if the feed cannot be read', async () => {
   env.advance(MIN_PAUSE_MS)
   await expect(survey.measure()).rejects.toMatchObject({ code: 'SKERRY_STORE_CLOSED' })
   expect(survey.of(standing)).toMatchObject({ entries: 1, more: true })
-})
-
-test('lag on Redis is the same whether the feed is read from Redis or from memory', async (context) => {
-  const why = whyNoRedis()
-  if (why !== undefined) context.skip(why)
-  const server = await RedisServer.start()
-  onTestFinished(() => server.stop())
-  const { redisPlace } = await import('../features/redis/place.ts')
-  const place = await redisPlace(server.url)
-  const first = await place.open(new VirtualEnv(), { nodeId: 'node' })
-  await (await surveyed('users/*', 'peer', first)).write([...paths('users', 700), 'rooms/1'])
-  await first.merge([{ path: 'users/p', created: 5n, updated: 0n, origin: 'peer', data: '1' }], {
-    peer: 'peer',
-  })
-  await first.close()
-  const store = await place.open(new VirtualEnv(), { nodeId: 'node' })
-  onTestFinished(() => store.close())
-  const { look, write, standing } = await surveyed('users/*', 'peer', store)
-  expect(await look()).toMatchObject({ entries: 700, more: false })
-  standing.position = 699
-  await write(['users/3'])
-  expect(await look()).toMatchObject({ entries: 2, more: false })
 })

@@ -12,19 +12,12 @@ local function unsafeFailover()
 end
 `
 
-const RISKS = {
-  store: 'acknowledge writes that are then lost',
-  registry: 'lose job keys and checkpoints, and let a job run twice',
-}
-
 /** Warns each time that Redis becomes unsafe to fail over. Replicas and settings can change while it runs. */
 export class FailoverWarning {
-  readonly #use: keyof typeof RISKS
   readonly #warn: ((message: string) => void) | undefined
   #isUnsafe = false
 
-  constructor(use: keyof typeof RISKS, warn: ((message: string) => void) | undefined) {
-    this.#use = use
+  constructor(warn: ((message: string) => void) | undefined) {
     this.#warn = warn
   }
 
@@ -33,8 +26,8 @@ export class FailoverWarning {
     this.#isUnsafe = isUnsafe
     if (!isUnsafe) return
     this.#warn?.(
-      `the Redis of the ${this.#use} has replicas, but accepts writes without them, so in a failover the old master ` +
-        `can ${RISKS[this.#use]}: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three; ` +
+      'the Redis of the registry has replicas, but accepts writes without them, so in a failover the old master ' +
+        'can lose job keys and checkpoints, and let a job run twice: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three; ' +
         'for a planned failover, stop the master by SHUTDOWN',
     )
   }

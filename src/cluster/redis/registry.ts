@@ -38,7 +38,7 @@ const PIPELINE = 1_000
 const SET_BATCH = 1_000
 const SCAN_BATCH = 1_000
 
-/** A cluster registry stored in Redis or Valkey. `src/features/redis/README.md` describes its keys. */
+/** A cluster registry stored in Redis or Valkey. `README.md` describes its keys. */
 export class RedisRegistry implements Registry {
   readonly #options: RedisOptions
   readonly #base: string
@@ -66,7 +66,7 @@ export class RedisRegistry implements Registry {
   ) {
     this.#options = options
     this.#warn = warn
-    this.#failover = new FailoverWarning('registry', warn)
+    this.#failover = new FailoverWarning(warn)
     // The braces are a hash tag: Redis Cluster keeps all these keys on one shard.
     this.#base = clientSettings(options).isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
   }

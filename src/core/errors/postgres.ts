@@ -22,4 +22,9 @@ export const postgresErrors = {
     message: (directory: string, why: string) =>
       `'${directory}' ${why}; check the address and the name of the store, or give an empty data directory`,
   },
+  LEASE_LOST: {
+    status: 503,
+    message: () =>
+      'another server of this node keeps its links now; try again at the one whose /readyz?leads answers 200',
+  },
 } as const

@@ -185,7 +185,7 @@ function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {
   return {
     ...{ kind: 'not-ready', urgency: 'now', node, action: 'What to check' },
     says: 'runs, but is not ready for requests.',
-    advice: 'It is about to stop, or its Redis is unreachable or not writable.',
+    advice: 'It is about to stop, or its database is unreachable or not writable.',
   }
 }
 

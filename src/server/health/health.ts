@@ -25,7 +25,7 @@ export interface NodeStatus {
   readonly durable: boolean
   /** The state of the disk. A `full` disk accepts only deletes, and a `failed` one no writes. */
   readonly disk: 'ok' | Trouble['kind']
-  /** Used and free bytes of the data's disk, or of the memory of Redis; undefined without a known limit. */
+  /** Used and free bytes of the data's disk; undefined if it has none, or the system can't tell. */
   readonly space?: Space | undefined
   /** The number of damaged records not yet repaired. `damaged` lists the first ones, by path or record key. */
   readonly damagedCount: number

@@ -34,16 +34,16 @@ const basics = group('General', {
   },
   store: {
     kind: value<StoreOpener>(
-      'one such as redisStore(url)',
+      'one such as postgresStore(url)',
       (given) => typeof given?.open === 'function',
     ),
-    text: 'Keeps the data elsewhere, as `redisStore` of `skerry/redis` does.',
+    text: 'Keeps the data elsewhere, as `postgresStore` of `skerry/postgres` does.',
     isStorage: true,
   },
   storeLeaseMs: {
     kind: whole('<ms>', 100, 3_600_000),
-    text: 'How long a silent server of a store on PostgreSQL or Redis keeps the links. [Lengthen it](features/postgres.md#links) if servers stall.',
-    unset: '3000 on PostgreSQL, 5000 on Redis',
+    text: 'How long a silent server of a store on PostgreSQL keeps the links. [Lengthen it](features/postgres.md#links) if servers stall.',
+    unset: '3000',
   },
   id: {
     kind: text('<name>', '1 to 64 of A-Z a-z 0-9 _ . -', /^[A-Za-z0-9_.-]{1,64}$/),

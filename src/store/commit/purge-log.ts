@@ -98,7 +98,6 @@ export class PurgeLog {
     const { slice } = this.#context
     const head = await this.#head()
     const newest = new Map(Array.from(paths, (path) => [this.#hashOf(path), 0n]))
-    // Read all pages at once, since each read from Redis is a round trip that other writes wait for.
     const length = Math.min(head.page, this.#maxPages)
     const pages = Array.from({ length }, (_, age) => this.#page(head.page - age, head))
     for (const page of await Promise.all(pages)) {

@@ -1,6 +1,5 @@
 /** A node in a process of its own, so that a test can limit its heap and see it end. */
 import { createServer, type Filters } from '../../../src/index.ts'
-import { redisStore } from '../../../src/redis.ts'
 import { silent } from '../../../src/server/log.ts'
 import type { CappedOptions } from '../node.ts'
 
@@ -22,16 +21,11 @@ const FUNCTIONS: Filters = {
   'many/*': { delete: () => undefined, onChange: () => undefined },
 }
 
-const { entries = 0, horizon, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
+const { entries = 0, horizon, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
 // Log the cause of each 500, which its answer leaves out.
 const logger = { ...silent, error: console.error }
-const server = await createServer({
-  ...{ port: 0, memory: true, logger, ...options, filters: { ...FUNCTIONS, ...options.filters } },
-  ...(redis && {
-    // Allow for a busy machine, on which a long record takes seconds.
-    store: redisStore(redis, { leaseMs: 120_000, timeoutMs: 120_000 }),
-  }),
-})
+const filters = { ...FUNCTIONS, ...options.filters }
+const server = await createServer({ port: 0, memory: true, logger, ...options, filters })
 await fill('small', entries)
 if (horizon) await server.store.raiseHorizons([{ key: '**', stamp: BigInt(horizon) }])
 await server.listen()

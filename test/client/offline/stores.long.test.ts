@@ -1,10 +1,8 @@
 import { describe, expect, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
-import { redisStore } from '../../../src/redis.ts'
 import { serverOn, started } from '../../features/postgres/nodes.ts'
 import { newName, withPostgres } from '../../features/postgres/scene.ts'
-import { sharedRedis } from '../../features/redis/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { dataOf, tablet } from './tablet.ts'
 
@@ -83,15 +81,6 @@ function deviceTests(servers: (options: ServerOptions) => Promise<[Server, Serve
 
 describe('on a local store', () => {
   deviceTests((options) => runningNode(options).then((node) => [node, node]))
-})
-
-describe('on Redis', () => {
-  const redis = sharedRedis()
-  deviceTests(async (options) => {
-    const start = () =>
-      started({ store: redisStore(redis.url(), { durability: 'relaxed' }), ...options })
-    return [await start(), await start()]
-  })
 })
 
 describe('on PostgreSQL', () => {

@@ -13,14 +13,17 @@ import { generate } from 'selfsigned'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Client, connect, subscribe } from '../../../src/cluster/redis/connection.ts'
 import { newClient } from '../../../src/cluster/redis/driver.ts'
-import { machineEnv } from '../../../src/server/machine/env.ts'
-import { RedisStore } from '../../../src/features/redis/store/store.ts'
-import { resolveRedisOptions } from '../../../src/features/redis/store/options.ts'
-import { seen, set } from '../../../src/testing/store/scene.ts'
-import { RedisKind, startSentinelBeside, startTls } from './kinds.ts'
+import {
+  RedisKind,
+  startRedisCluster,
+  startSentinel,
+  startSentinelBeside,
+  startTls,
+} from './kinds.ts'
 import { freePort } from '../../support/free-port.ts'
 import { RedisServer, until, whyNoRedis } from '../../support/redis-server.ts'
 import { HeldLink } from '../../store/held-link.ts'
+import { createCluster } from '../../../src/cluster.ts'
 import { RedisRegistry } from '../../../src/cluster/redis/registry.ts'
 
 const cleanUp: (() => unknown)[] = []
@@ -168,28 +171,36 @@ test('a corrupt TLS record and then a reset end nothing, whoever opened the sock
   }
 })
 
-test('a user with the documented permissions can keep a store; without publish it is refused at the start', async () => {
+test('a user with the documented permissions can keep a registry', async () => {
   const redis = await RedisServer.start()
   cleanUp.push(() => redis.stop())
   const admin = closing(new Redis(redis.url))
   const manual = readFileSync(new URL('../../../docs/features/redis.md', import.meta.url), 'utf8')
   const permissions = /ACL SETUSER skerry on >password (.*)/.exec(manual)![1]!.split(' ')
-  const open = async () => {
-    const options = { username: 'skerry', password: 'password', timeoutMs: 2000 }
-    const store = await RedisStore.open(resolveRedisOptions(redis.url, options), machineEnv)
-    cleanUp.push(() => store.close())
-    return store
-  }
   await admin.call('ACL', 'SETUSER', 'skerry', 'on', '>password', ...permissions)
-  const store = await open()
-  await set(store, 'a', '1')
-  expect(seen(await store.list('*'))).toEqual({ a: '1' })
+  const registry = { url: redis.url, username: 'skerry', password: 'password' }
+  const cluster = createCluster({ registry, monitor: false })
+  cleanUp.push(() => cluster.destroy())
+  await cluster.start()
+  await cluster.join({ id: 'a', address: '127.0.0.1', port: 1 })
+  expect(await cluster.distribute(['a'])).toBe(1)
+  expect(await admin.call('ACL', 'LOG')).toEqual([])
+})
 
-  await admin.call('ACL', 'SETUSER', 'skerry', '-publish')
-  await expect(open()).rejects.toMatchObject({
-    code: 'SKERRY_REDIS_UNAVAILABLE',
-    message: expect.stringContaining('publish') as string,
-  })
+test.each([
+  ['Sentinel', startSentinel],
+  ['Cluster', startRedisCluster],
+])('one address names a Redis with %s', async (_, startKind) => {
+  const kind = await startKind()
+  cleanUp.push(() => kind.stop())
+  const { sentinel, cluster: nodes } = kind.options
+  const address = sentinel
+    ? `redis+sentinel://${sentinel.nodes.join()}/${sentinel.name}`
+    : `redis+cluster://${nodes!.join()}`
+  const cluster = createCluster({ registry: address, monitor: false })
+  cleanUp.push(() => cluster.destroy())
+  await cluster.start()
+  expect(await cluster.distribute(['a'])).toBe(1)
 })
 
 async function listening(server: Server): Promise<number> {
@@ -307,20 +318,14 @@ test('a connection whose database is refused never works in database 0, also aft
   expect(await client.client('INFO')).toContain(' db=1 ')
 })
 
-test('stores and registries of one name in different databases share no channel', async () => {
+test('registries of one name in different databases share no channel', async () => {
   const redis = await RedisServer.start()
   cleanUp.push(() => redis.stop())
   for (const url of [redis.url, `${redis.url}/2`]) {
-    const store = await RedisStore.open(resolveRedisOptions(url, { name: 'a' }), machineEnv)
     const registry = new RedisRegistry({ url }, 'skerry', 'a')
-    cleanUp.push(() => Promise.all([store.close(), registry.close()]))
+    cleanUp.push(() => registry.close())
     await registry.open(16)
   }
   const channels = (await closing(new Redis(redis.url)).pubsub('CHANNELS')) as string[]
-  expect(channels.sort()).toEqual([
-    'skerry:a:notices',
-    'skerry:a:notices@2',
-    'skerry:{a}:news',
-    'skerry:{a}:news@2',
-  ])
+  expect(channels.sort()).toEqual(['skerry:a:notices', 'skerry:a:notices@2'])
 })

@@ -28,21 +28,20 @@ async function master() {
   return { url, admin, addReplica, restart }
 }
 
-/** Returns `store` or `registry` for each warning of a failover. */
-const usesIn = (calls: unknown[][]) =>
-  calls.flatMap((call) => /Redis of the (\w+) .*min-replicas-to-write/.exec(call.join())?.[1] ?? [])
+const countWarnings = (calls: unknown[][]) =>
+  calls.filter((call) => /Redis of the registry .*min-replicas-to-write/.test(call.join())).length
 
-test('store and registry warn at their start, also without a logger', async () => {
+test('a node and a cluster warn at their start, also without a logger', async () => {
   const { url, addReplica } = await master()
   await addReplica()
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warn.mockRestore())
   const options = { registry: url, slots: 8, leaseMs: LONG_LEASE_MS }
-  await (await runningNode({ memory: false, redis: url, cluster: options })).joined()
+  await (await runningNode({ cluster: options })).joined()
   const cluster = createCluster(options)
   onTestFinished(() => cluster.destroy())
   await cluster.start()
-  expect(usesIn(warn.mock.calls)).toEqual(['store', 'registry', 'registry'])
+  expect(countWarnings(warn.mock.calls)).toBe(2)
   for (const [, kind] of warn.mock.calls) expect(kind).toEqual({ code: 'SKERRY_WARNING' })
 })
 
@@ -50,12 +49,12 @@ test('a running node logs the warning once Redis gets a replica', async () => {
   const { url, addReplica } = await master()
   const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
   const cluster = { registry: url, slots: 8 }
-  await (await runningNode({ memory: false, redis: url, cluster, logger })).joined()
-  const uses = () => usesIn(logger.warn.mock.calls).sort()
-  expect(uses()).toEqual([])
+  await (await runningNode({ cluster, logger })).joined()
+  const warnings = () => countWarnings(logger.warn.mock.calls)
+  expect(warnings()).toBe(0)
   await addReplica()
-  await until(() => uses().length > 1)
-  expect(uses()).toEqual(['registry', 'store'])
+  await until(() => warnings() > 0)
+  expect(warnings()).toBe(1)
 })
 
 test('Redis is safe only with both settings, and each lapse warns once', async () => {

@@ -1,25 +1,10 @@
 import { Cluster } from 'ioredis'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { LeaseWatch } from '../../../src/core/lease.ts'
+import { expect, onTestFinished, test } from 'vitest'
 import { severalNodesIn } from '../../../src/cluster/redis/address.ts'
 import { connect, type RedisOptions } from '../../../src/cluster/redis/connection.ts'
 import { newClient } from '../../../src/cluster/redis/driver.ts'
-import { resolveRedisOptions } from '../../../src/features/redis/store/options.ts'
-import { RedisStore } from '../../../src/features/redis/store/store.ts'
-import { machineEnv } from '../../../src/server/machine/env.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
-import { runningNode } from '../../server/running.ts'
 import { HeldLink } from '../../store/held-link.ts'
-
-test('a store has the defaults of the manual', () => {
-  expect(resolveRedisOptions('redis://127.0.0.1:1', { prefix: 'p' })).toEqual({
-    connection: { url: 'redis://127.0.0.1:1', timeoutMs: 5000 },
-    base: 'p:{default}:',
-    durability: 'full',
-    leaseMs: 5000,
-    timeoutMs: 5000,
-  })
-})
 
 test.each<[RedisOptions, object]>([
   [{ url: 'redis://m%40e:a%25b@127.0.0.1:1' }, { username: 'm@e', password: 'a%b', port: 1 }],
@@ -62,10 +47,48 @@ test.each<RedisOptions>([
   )
 })
 
-async function started(context: { skip(why: string): void }, ...flags: string[]) {
+test.each<[RedisOptions, object]>([
+  [{ url: 'redis://[::1]/3' }, { host: '::1', port: 6379, db: 3 }],
+  [
+    { url: 'redis://127.0.0.1:1/3', database: 4, tls: true },
+    { db: 4, tls: {} },
+  ],
+  [
+    { sentinel: { name: 'm', nodes: ['127.0.0.1:1'], password: 'p', tls: true } },
+    { sentinelPassword: 'p', sentinelTLS: {} },
+  ],
+])('%j configures a client', (options, configured) => {
+  expect(newClient(options).options).toMatchObject(configured)
+})
+
+test.each([{ url: 'no url' }, { url: 'redis://127.0.0.1/x' }, { database: 1.5 }])(
+  '%j configures no client',
+  (options) => {
+    expect(() => newClient(options)).toThrow(
+      expect.objectContaining({ code: 'SKERRY_OPTION_INVALID' }),
+    )
+  },
+)
+
+test('an address of sentinels carries credentials, TLS and the database', () => {
+  expect(severalNodesIn('rediss+sentinel://me:a%40b@one:1,[::1]:2/main/3?sentinel-auth')).toEqual({
+    url: 'rediss://me:a%40b@one:1/3',
+    sentinel: { name: 'main', nodes: ['one:1', '[::1]:2'], password: 'a@b' },
+  })
+})
+
+test.each([
+  'redis+sentinel://:hush@a:1',
+  'redis+cluster://:hush@a:1,b',
+  'redis+cluster://:hush@a:1/2',
+])('the address %s is refused without its password', (address) =>
+  expect(() => severalNodesIn(address)).toThrow(/^(?!.*hush).*give redis\+/),
+)
+
+async function started(context: { skip(why: string): void }) {
   const why = whyNoRedis()
   if (why) context.skip(why)
-  const redis = await RedisServer.start(...flags)
+  const redis = await RedisServer.start()
   onTestFinished(() => redis.stop())
   return redis
 }
@@ -80,52 +103,4 @@ test('a client stops connecting when its owner closes', async (context) => {
   void link.standStillAt('info').then(() => closing.abort())
   await expect(connect(client, 3_600_000, closing.signal)).rejects.toThrow('no connection')
   await expect.poll(() => client.status).toBe('end')
-})
-
-test('the options of a node name its store on Redis, and may accept a Redis that is not durable', async (context) => {
-  const { url } = await started(context, '--appendfsync', 'no')
-  const options = { memory: false, redis: url, redisName: 'shop' }
-  await expect(runningNode(options)).rejects.toMatchObject({ code: 'SKERRY_REDIS_NOT_DURABLE' })
-  const node = await runningNode({ ...options, redisDurability: 'relaxed' })
-  const admin = newClient({ url })
-  onTestFinished(() => admin.disconnect())
-  await connect(admin)
-  expect(await admin.hget('skerry:{shop}:head', 'nodeId')).toBe(node.id)
-})
-
-test('the option storeLeaseMs sets the lease after which another server takes over', async (context) => {
-  const options = { memory: false, redis: (await started(context)).url, storeLeaseMs: 12_000 }
-  const leases = vi.spyOn(LeaseWatch.prototype, 'observe')
-  onTestFinished(() => leases.mockRestore())
-  await runningNode(options)
-  await runningNode(options)
-  await expect.poll(() => leases.mock.contexts.length).toBeGreaterThan(0)
-  const watch = leases.mock.contexts[0] as LeaseWatch
-  const record = { holder: 'silent', term: 9, beat: 0 }
-  const isFree = [0, 11_999, 12_000].map((nowMs) => {
-    watch.observe(record, nowMs)
-    return watch.isFree(record)
-  })
-  expect(isFree).toEqual([false, false, true])
-})
-
-test.for([
-  ['of another node', 'OPTION_INVALID', ['HSET', 'skerry:{default}:head', 'nodeId', 'other']],
-  ['without a format', 'CODEC_INVALID', ['HDEL', 'skerry:{default}:head', 'format']],
-  [
-    'without a right to subscribe',
-    'REDIS_UNAVAILABLE',
-    ['ACL', 'SETUSER', 'default', '-subscribe'],
-  ],
-] as const)('a store %s is refused, and its connections are closed', async (row, context) => {
-  const [, name, [command, ...given]] = row
-  const { url } = await started(context)
-  const open = () => RedisStore.open(resolveRedisOptions(url, {}), machineEnv, { nodeId: 'here' })
-  await (await open()).close()
-  const admin = newClient({ url })
-  onTestFinished(() => admin.disconnect())
-  await connect(admin)
-  await admin.call(command, ...given)
-  await expect(open()).rejects.toMatchObject({ code: `SKERRY_${name}` })
-  await expect.poll(() => admin.info('clients')).toMatch(/^connected_clients:1\r/m)
 })

@@ -1,8 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { postgresStore } from '../../../src/postgres.ts'
-import { redisStore } from '../../../src/redis.ts'
 import { RECORD } from '../../../src/store/records.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
 import { account } from './commands.ts'
 import { signUp, startApp, Visitor } from './scene.ts'
@@ -64,14 +62,6 @@ test('a running server follows a database that is restored under it', async () =
   await expect.poll(() => bob.write()).toBe(401)
   expect(await ada.write()).toBe(200)
   expect((await signUp(app, 'bob')).id).toBe(bob.id)
-})
-
-test('a store on Redis is refused with the alternative', async (context) => {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  await expect(startApp({}, { store: redisStore(redis.url) })).rejects.toThrow('--jwks')
 })
 
 test('a deletion removes the unused uploads, whichever server has taken them', async () => {

@@ -8,7 +8,6 @@ import { run } from '../../cli/in-process.ts'
 import { dataOf, serverOn, started } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
 import { SkippingClock } from '../../state/feed/scene.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { findingsOf, HOUR_MS } from './scene.ts'
 
 describe('on PostgreSQL', () => {
@@ -50,13 +49,4 @@ describe('on PostgreSQL', () => {
     await expect.poll(() => findingsOf(standby)).toBe('')
     expect(await datedBackups(backup.dir)).toEqual([])
   })
-})
-
-test('a schedule on Redis is refused at the start', async (context) => {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const created = createServer({ port: 0, redis: redis.url, backup: { dir: scratchDir() } })
-  await expect(created).rejects.toThrow('this store has no backups')
 })

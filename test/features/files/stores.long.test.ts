@@ -5,7 +5,6 @@ import { FolderVolume } from '../../../src/store/folder-volume.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
 import { tablet } from '../../client/offline/tablet.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
@@ -54,37 +53,6 @@ describe('on PostgreSQL', () => {
     expect(await outcome(await onDisk({ data: `${dir}/data` }), 'a', file)).toBe('whole')
   })
 })
-
-test('a node on Redis refuses files, and its follower keeps them', PATIENT, async (context) => {
-  const why = whyNoRedis()
-  if (why !== undefined) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const office = await started({ redis: redis.url })
-  const code = 'SKERRY_FILES_UNAVAILABLE'
-  await expect(connected(office.url).files.put(photo().blob)).rejects.toMatchObject({ code })
-  const shop = await runningNode({ leader: office.url })
-  await stored(shop, 'a')
-  await expect
-    .poll(() => shop.status().fileTransfers, PATIENT)
-    .toMatchObject({ unsent: 1, refusal: code })
-})
-
-test(
-  'on Redis, a reference that its writer may not read is plain data',
-  PATIENT,
-  async (context) => {
-    const why = whyNoRedis()
-    if (why !== undefined) context.skip(why)
-    const redis = await RedisServer.start()
-    onTestFinished(() => redis.stop())
-    const tokenFile = await tokenFileOf({ cal: [{ verbs: ['write'], paths: ['inbox/*'] }] })
-    const device = tablet({ token: tokenOf('cal') })
-    await (await device.start()).set('inbox/1', photo().file)
-    const { sync } = await device.visit(await started({ redis: redis.url, tokenFile }))
-    await expect.poll(() => sync.state.files).toEqual({ unsent: 0, unsentBytes: 0, missing: 0 })
-  },
-)
 
 test('an older leader gets the reference, and the file after its upgrade', PATIENT, async () => {
   const data = scratchDir()

@@ -335,40 +335,6 @@ test('the history option is refused for invalid or reserved paths, and for patte
   await apart.close()
 })
 
-test('a store on Redis refuses the option before it has asked Redis for anything', async () => {
-  const { redisStore } = await import('../../../src/redis.ts')
-  const store = redisStore('redis://127.0.0.1:1')
-  const made = createServer({ port: 0, store, history: { a: 1 } })
-  await expect(made).rejects.toMatchObject({ code: 'SKERRY_HISTORY_UNAVAILABLE' })
-})
-
-test('a store that keeps no history refuses the option, is closed again, and serves no history', async () => {
-  let closed = 0
-  const store: StoreOpener = {
-    open: async (env, node) => {
-      const kept = await LocalStore.open(new MemoryEngine(), env, node)
-      return new Proxy(kept, {
-        get: (target, name) => {
-          if (name === 'history' || name === 'clearHistory') return undefined
-          if (name === 'close') closed++
-          const value: unknown = Reflect.get(target, name, target)
-          return typeof value === 'function' ? (value.bind(target) as unknown) : value
-        },
-      })
-    },
-  }
-  const code = 'SKERRY_HISTORY_UNAVAILABLE'
-  await expect(createServer({ port: 0, store, history: { a: 1 } })).rejects.toMatchObject({ code })
-  expect(closed).toBe(1)
-  const node = await createServer({ port: 0, store, history: { a: 0 } })
-  onTestFinished(() => node.close())
-  await node.listen()
-  const [url, body] = [historyUrl(node, 'a'), JSON.stringify({ restore: '0'.repeat(24) })]
-  for (const init of [{}, { method: 'POST', body }, { method: 'DELETE' }]) {
-    expect(await failure(await fetch(url, init))).toEqual({ status: 501, code })
-  }
-})
-
 test('the history survives a restart', async () => {
   const data = await directory()
   const options = { data, port: 0, history: { '**': 5 } }

@@ -13,7 +13,6 @@ import { Indexes } from '../../../src/features/indexes/indexes.ts'
 import { State } from '../../../src/state/state.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { diskPlace, memoryPlace } from '../../store/places.ts'
 import { answer, anyData, anyRange, anyTerms, groupsOf, isMisfit } from '../../core/query/oracle.ts'
 import { runCount } from '../../support/tiers.ts'
@@ -76,8 +75,8 @@ async function checkLists(state: State, glob: string, range: Range, all: Entry[]
   }
 }
 
-async function play(store: Store, writer: Store, { glob, first, later, emptied, ranges }: Scene) {
-  await writer.write(first)
+async function play(store: Store, { glob, first, later, emptied, ranges }: Scene) {
+  await store.write(first)
   const watch = vi.spyOn(store, 'watch')
   const indexes = new Indexes({
     store,
@@ -104,14 +103,14 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
     )
     for (const writes of later) {
       await new TimeSlice(env).next()
-      await writer.write(writes)
+      await store.write(writes)
     }
     await Promise.all(asked.map(({ meanwhile }) => meanwhile))
     if (emptied !== undefined) await states[0]!.delete(emptied)
     // A ready index trusts the replaced versions that commits name.
     await states[1]!.count(GLOB)
-    for (const writes of later.toReversed()) await writer.write(writes)
-    const { entries } = await writer.list(glob)
+    for (const writes of later.toReversed()) await store.write(writes)
+    const { entries } = await store.list(glob)
     const written = new Set(later.flat().map(({ path }) => path))
     const steady = new Set(entries.map(({ path }) => path).filter((path) => !written.has(path)))
     const steadyOf = (list: Entry[]) => lines(list.filter(({ path }) => steady.has(path)))
@@ -126,7 +125,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
         .poll(() => JSON.parse(JSON.stringify(watcher.copy)) as unknown)
         .toEqual(JSON.parse(json))
     }
-    const { entries: all } = await writer.list(GLOB)
+    const { entries: all } = await store.list(GLOB)
     expect(await states[1]!.count(GLOB)).toEqual({ count: all.length, source: 'index' })
     expect(indexes.status()).toMatchObject([{ entries: all.length }])
     const sources = states.map(
@@ -135,13 +134,13 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
     expect(await Promise.all(sources)).toEqual(['scan', 'index'])
     for (const { state, range } of [asked[0]!, asked.at(-1)!]) {
       const where = { b: { exists: true }, ...range.where }
-      const { entries: before } = await writer.list('x/1/*')
+      const { entries: before } = await store.list('x/1/*')
       const isRefused = answer(before, { where }).some((entry) => isMisfit(entry, where))
       const taken = isRefused ? [] : answer(before, { where })
       expect(
         await state.delete('x/1/*', { where }).catch(({ code }: { code: string }) => code),
       ).toBe(isRefused ? 'SKERRY_CONDITION_MISFIT' : taken.length)
-      expect(lines((await writer.list('x/1/*')).entries).sort()).toEqual(
+      expect(lines((await store.list('x/1/*')).entries).sort()).toEqual(
         lines(before.filter((entry) => !taken.includes(entry))).sort(),
       )
     }
@@ -152,46 +151,19 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   }
 }
 
-/** A store with only the members that the released port requires. */
-function minimal(store: Store): Store {
-  const optional = ['readNow', 'creations', 'deleteAll', 'disk', 'pages', 'keepsOrder']
-  const visit: Store['visit'] = (pattern, visitor) => store.visit(pattern, visitor)
-  return new Proxy(store, {
-    get(_, name: string) {
-      if (name === 'visit') return visit
-      const field: unknown = optional.includes(name) ? undefined : Reflect.get(store, name)
-      return typeof field === 'function' ? (field.bind(store) as unknown) : field
-    },
-  })
-}
-
-test.for(['memory', 'SQLite', 'Redis', 'a store of a user'])(
+test.for(['memory', 'SQLite'])(
   'index, scan, watch and a plain filter agree on %s',
   { timeout: 60_000 * RUNS },
-  async (kind, context) => {
-    const why = kind === 'Redis' ? whyNoRedis() : undefined
-    if (why !== undefined) context.skip(why)
-    const redis = kind === 'Redis' ? await RedisServer.start() : undefined
-    const place = await (redis
-      ? (await import('../redis/place.ts')).redisPlace(redis.url)
-      : kind === 'SQLite'
-        ? diskPlace()
-        : memoryPlace())
+  async (kind) => {
+    const place = await (kind === 'SQLite' ? diskPlace() : memoryPlace())
     const options = { nodeId: 'a', deletesPerStep: 10 }
-    const writer = await place.open(env, options)
-    const store = redis
-      ? await place.open(env, options)
-      : kind === 'a store of a user'
-        ? minimal(writer)
-        : writer
+    const store = await place.open(env, options)
     onTestFinished(async () => {
-      if (redis) await store.close()
-      await writer.close()
+      await store.close()
       await place.remove()
-      await redis?.stop()
     })
     await fc.assert(
-      fc.asyncProperty(anyScene, (scene) => play(store, writer, scene)),
+      fc.asyncProperty(anyScene, (scene) => play(store, scene)),
       { numRuns: RUNS, endOnFailure: true },
     )
   },

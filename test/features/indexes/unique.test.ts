@@ -7,7 +7,6 @@ import { MemoryEngine } from '../../../src/store/memory.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected, untilOnline } from '../../client/connected.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { failure, runningNode } from '../../server/running.ts'
 import { diskPlace, memoryPlace } from '../../store/places.ts'
 
@@ -16,23 +15,15 @@ const TAKEN = { code: 'SKERRY_VALUE_TAKEN', status: 409 }
 const set = (name: string, email: unknown) =>
   ({ op: 'set', path: `users/${name}`, data: { email } }) as const
 
-test.for(['memory', 'SQLite', 'Redis'])(
+test.for(['memory', 'SQLite'])(
   'only one of several concurrent writers gets a unique value, on %s',
-  async (kind, context) => {
-    const why = kind === 'Redis' ? whyNoRedis() : undefined
-    if (why !== undefined) context.skip(why)
-    const redis = kind === 'Redis' ? await RedisServer.start() : undefined
-    const place = await (redis
-      ? (await import('../redis/place.ts')).redisPlace(redis.url)
-      : kind === 'SQLite'
-        ? diskPlace()
-        : memoryPlace())
+  async (kind) => {
+    const place = await (kind === 'SQLite' ? diskPlace() : memoryPlace())
     const env = new VirtualEnv()
     const store = await place.open(env, {})
     onTestFinished(async () => {
       await store.close()
       await place.remove()
-      await redis?.stop()
     })
     await store.write([{ path: 'users/old', decide: () => '{"email":0.0}' }])
     // The first writers come while the index is built.

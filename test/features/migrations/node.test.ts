@@ -25,7 +25,6 @@ function tokenFileWith(where: object, file = join(scratchDir(), 'tokens.json')):
 
 test.each<[string, () => ServerOptions]>([
   ["overlaps 'stops/*'", () => ({ migrations: { ...migrations, 'stops/1': STEPS } })],
-  ['Redis does not', () => ({ memory: false, redis: `redis://${NOWHERE}` })],
   ['pivot protocol', () => ({ nodesKey: 'nodes/*' })],
   ['read filter', () => ({ filters })],
   ['read filter', () => ({ filters: { 'stops/*': { readList: () => [] } } })],

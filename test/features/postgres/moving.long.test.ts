@@ -4,7 +4,6 @@ import type { Server } from '../../../src/index.ts'
 import { scratchDir, serve } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { freePort } from '../../support/free-port.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { read } from '../../repo/sources.ts'
 import { dataOf, serverOn, started } from './nodes.ts'
 import { newName, withPostgres } from './scene.ts'
@@ -140,15 +139,4 @@ test('a backup that replaces a store pauses the transactions of all its servers,
   const resume = () => run(['recover', '--resume', '--url', restored.url])
   await expect.poll(resume).toMatchObject({ code: 0 })
   for (const server of [running, restored]) await expect.poll(() => count(server)).toHaveLength(1)
-})
-
-test('a store on Redis migrates to PostgreSQL over a link', async (context) => {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const old = await started({ redis: redis.url })
-  await old.state.set('p/1', 1)
-  const node = await serverOn(postgres.url, { name: newName() }, { leader: old.url })
-  await expect.poll(() => node.state.get('p/1')).toEqual(await old.state.get('p/1'))
 })

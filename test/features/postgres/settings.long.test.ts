@@ -20,7 +20,7 @@ test('bad options are refused, and no message has the password', async () => {
     [{ postgres: `${url}?sslmode=maybe` }, 'sslmode'],
     [{ postgres: url, memory: true }, 'memory'],
     [{ postgres: url, storeLeaseMs: 5 }, 'storeLeaseMs'],
-    [{ memory: true, storeLeaseMs: 5000 }, "needs 'postgres' or 'redis'"],
+    [{ memory: true, storeLeaseMs: 5000 }, "needs 'postgres'"],
     [{ postgres: url, postgresName: "it's" }, 'postgresName'],
   ]
   for (const [options, text] of refusals) {

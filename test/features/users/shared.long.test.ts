@@ -2,8 +2,6 @@ import { copyFile } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { ServerOptions } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
-import { redisStore } from '../../../src/redis.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { Client } from '../../server/client.ts'
 import { runningNode } from '../../server/running.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
@@ -124,12 +122,4 @@ describe('on PostgreSQL', () => {
     await expect.poll(() => second.status().people?.count).toBe(1)
     expect(await statusWith(second, await signedIn(first, 'ada'))).toBe(200)
   })
-})
-
-test('on Redis, the servers of a store share users and sign-ins, also after a takeover', async (context) => {
-  const why = whyNoRedis()
-  if (why !== undefined) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  await expectServersToAgree(() => redisStore(redis.url, { leaseMs: 10_000 }))
 })

@@ -1,6 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server } from '../../../src/index.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { ready, serverOn } from '../postgres/nodes.ts'
 import { copyStore, newName, withPostgres } from '../postgres/scene.ts'
 import { accept, receiver, refuse } from './receiver.ts'
@@ -52,15 +51,4 @@ describe('on PostgreSQL', () => {
     await node.state.set('a/4', 4)
     await expect.poll(books.accepted).toEqual(['a/1=1', 'a/2=2', 'a/3=3', 'a/4=4'])
   })
-})
-
-test('a webhook on Redis is refused at the start', async (context) => {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const webhooks = { books: (await receiver()).hook }
-  await expect(createServer({ port: 0, redis: redis.url, webhooks })).rejects.toThrow(
-    /webhooks.books.*no feed/,
-  )
 })

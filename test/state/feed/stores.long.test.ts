@@ -10,7 +10,6 @@ import {
   timeoutMs,
   withPostgres,
 } from '../../features/postgres/scene.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { releasedBuild, releasedPostgres } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { ask, brief, HOUR_MS, SkippingClock, waits } from './scene.ts'
@@ -92,16 +91,6 @@ describe('on PostgreSQL', () => {
     expect(await old.store.collect({ waitFor: [], expired: 0n, keys: [], linked: false })).toBe(1)
     expect((await ask(node, `a/*?after=${cursor}`)).status).toBe(410)
   })
-})
-
-test('a node on Redis refuses the feed, and suggests an alternative', async (context) => {
-  const why = whyNoRedis()
-  if (why !== undefined) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const answer = await ask(await started({ redis: redis.url }), 'a/*')
-  expect(answer).toMatchObject({ status: 501, code: 'SKERRY_FEED_UNAVAILABLE' })
-  expect(answer.message).toContain('follow a linked node')
 })
 
 test('skerry follow outlasts a restart of its node, and after Ctrl-C goes on where it stopped', async () => {

@@ -73,7 +73,7 @@ export function diagnoseApp(node: string, problem: string | undefined): Diagnosi
   return { findings: [{ kind: 'app', urgency: 'later', node, says, advice }] }
 }
 
-/** Throws if the config file is in the web app's publicly served directory: the file may hold a Redis password. */
+/** Throws if the config file is in the web app's publicly served directory: the file may hold a database's password. */
 export async function assertUnserved(directory: string, configFile: string): Promise<void> {
   const { assertOutside } = await import('./folder.ts')
   return assertOutside(directory, configFile).catch(refusal(directory))

@@ -55,7 +55,7 @@ export const backupOptions = group('Backups', {
   },
   backupDir: {
     kind: directory,
-    text: 'Take [scheduled backups](operate/backup.md#schedule-backups), each into a dated folder under this one. Refused on Redis.',
+    text: 'Take [scheduled backups](operate/backup.md#schedule-backups), each into a dated folder under this one.',
     into: 'backup.dir',
   },
   backupEvery: {

@@ -76,7 +76,7 @@ const GAUGES: readonly FleetGauge[] = [
   },
   {
     name: 'skerry_space_bytes',
-    help: 'Used and free room on the disk of the data, or in the memory of Redis.',
+    help: 'Used and free room on the disk of the data.',
     labelNames: ['state'],
     read: ({ space }) =>
       space === undefined

@@ -6,7 +6,6 @@ import { append, GLOB, open, textAt } from '../../../client/yjs/editor.ts'
 import { releasedClient } from '../../../released/builds.ts'
 import { read } from '../../../repo/sources.ts'
 import { SkippingClock } from '../../../state/feed/scene.ts'
-import { RedisServer, whyNoRedis } from '../../../support/redis-server.ts'
 import { runningNode } from '../../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
 
@@ -108,24 +107,6 @@ test('a document that was compacted since the backup returns with the later edit
   await append(await device.visit(node), 'd')
   expect(await node.recover()).toMatchObject({ code: 0 })
   expect(await textAt(node.server)).toMatch(/^ab(cd|dc)$/)
-})
-
-test('a node on an emptied Redis gets its entries back', async (context) => {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const [first, second] = [await RedisServer.start(), await RedisServer.start()]
-  for (const redis of [first, second]) onTestFinished(() => redis.stop())
-  const [node, device] = [
-    await LoneNode.open({ data: undefined, redis: first.url }),
-    tablet({ keep }),
-  ]
-  await (await device.visit(node)).set('notes/1', 1)
-  await node.start()
-  expect((await device.visit(node)).sync.state.setAside).toBe(0)
-  await node.startEmpty({ data: undefined, redis: second.url })
-  await device.visit(node)
-  expect(await node.recover()).toMatchObject(said(0, /1 added/))
-  expect(await node.dataAt('notes/1')).toBe(1)
 })
 
 test('an entry that was created anew needs --overwrite', async () => {
