@@ -10,7 +10,6 @@ const MAX_NAMED = 5
 
 /** Logs when the store's disk stops or resumes accepting writes, and when damage is found on it. */
 export function logDisk(logger: Logger, { disk }: Pick<Store, 'disk'>): void {
-  if (disk === undefined) return
   const medium = disk.medium ? 'PostgreSQL' : 'the disk'
   const log: TroubleListener = (trouble) => {
     if (trouble === undefined) return logger.info({}, `${medium} is writable again`)

@@ -38,7 +38,7 @@ export async function retryAfterDamage<T>(
 export async function untilSalvaged({ disk }: Store, env: Env): Promise<void> {
   for (let polls = 0; polls < MAX_POLLS; polls++) {
     await new Promise<void>((resolve) => env.setTimer(POLL_MS, resolve))
-    await disk?.reopening
-    if (disk?.trouble?.kind !== 'failed') return
+    await disk.reopening
+    if (disk.trouble?.kind !== 'failed') return
   }
 }

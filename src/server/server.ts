@@ -223,7 +223,7 @@ export class Server {
       id: this.id,
       version: VERSION,
       url: this.url,
-      ready: this.#phase === 'ready' && this.store.available !== false,
+      ready: this.#phase === 'ready' && this.store.available,
       leads: this.#links.running,
       ...storeStatus(
         this.store,

@@ -217,7 +217,7 @@ export class Audience {
     let isOverlapped = false
     const unwatch = node.store.watch(() => (isOverlapped = true))
     const listed = await state.list(pattern, query.range).catch((error: unknown) => {
-      if (node.state === state && node.store.available !== false) throw error
+      if (node.state === state && node.store.available) throw error
     })
     unwatch()
     if (listed === undefined || isOverlapped) return

@@ -2,8 +2,7 @@ import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
 import type { UncheckedMerge } from './rules/rules.ts'
 import type { Doubt } from '../core/strictness.ts'
-import type { DeviceConflict, EntryStore } from '../store/entry-store.ts'
-import type { HistoryStore } from '../store/history.ts'
+import type { DeviceConflict } from '../store/entry-store.ts'
 import type { Store } from '../store/store.ts'
 import type { HistoryCounts } from './rules/history-retention.ts'
 import type { Actions } from './rules/actions.ts'
@@ -14,7 +13,7 @@ import type { Quota } from './quota.ts'
 import type { ActionPause } from './action-pause.ts'
 
 export interface StateOptions {
-  readonly store: EntryStore & HistoryStore & Partial<Pick<Store, 'notes' | 'saveNotes' | 'newest'>>
+  readonly store: Store
   readonly env: Env
   /** Limits what each user writes. Default: no limit. */
   readonly quota?: Quota | undefined

@@ -249,7 +249,7 @@ export class ValueState {
    * throws to write nothing.
    * @returns the result of each write, in order
    * @throws what `decide` and {@link ValueState.batch} throw
-   * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts; SKERRY_TRANSACTIONS_UNAVAILABLE on Redis
+   * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts
    * @throws SKERRY_ACTIONS_PAUSED after a restore, until `skerry recover --resume`
    * @example
    * await state.transaction(async (read) => {
@@ -275,7 +275,6 @@ export class ValueState {
    * The current and earlier versions of a path on this node, newest first; see the option `history`.
    * Read filters apply to each version, and a hidden path has no history.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
-   * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
    * @example
    * const { versions } = await state.history<Doc>('docs/plan')
    * const lost = versions.find(({ kind }) => kind === 'overruled')
@@ -320,7 +319,7 @@ export class ValueState {
   /**
    * Deletes the earlier versions of a path or glob; current versions stay.
    * @returns how many paths had a history
-   * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
+   * @throws SKERRY_PATH_INVALID, SKERRY_WRITE_FAILED
    */
   clearHistory(pattern: string): Promise<number> {
     return this.text.clearHistory(pattern)
@@ -380,7 +379,7 @@ export class ValueState {
    * Yields every change of a path or glob in the order of arrival: each path's newest version, or its delete. With a
    * saved cursor, a program also gets the changes made while it was down. The loop ends with the node.
    * @throws SKERRY_CURSOR_GONE if changes would be missing: empty your copy, and start over without `after`
-   * @throws SKERRY_CURSOR_INVALID, SKERRY_FEED_FILTERED, SKERRY_FEED_UNAVAILABLE, SKERRY_ROUTE_CLOSED
+   * @throws SKERRY_CURSOR_INVALID, SKERRY_FEED_FILTERED, SKERRY_ROUTE_CLOSED
    * @example
    * for await (const sale of state.follow<Sale>('sales/*', { after, saveCursor })) await book(sale)
    */

@@ -33,7 +33,7 @@ export interface DiskHealth {
   /** The reason why writes are currently rejected, if any. The store recovers automatically. */
   readonly trouble: Trouble | undefined
   /** How long the commit in flight has taken so far. A disk that hangs reports no error, so only this shows it. */
-  readonly waitedMs?: number
+  readonly waitedMs: number
   /** The size of the write-ahead log while an outside reader makes it grow beyond its limit; otherwise 0. */
   readonly pinnedLogBytes?: number | undefined
   /** A promise that resolves once the database has been reopened; undefined unless a reopen is in progress. */
@@ -44,6 +44,6 @@ export interface DiskHealth {
 }
 
 /** True if the disk of a store is known to have damaged or lost something. */
-export function hasLostEntries({ disk }: { readonly disk?: DiskHealth | undefined }): boolean {
-  return disk !== undefined && (disk.damage.count > 0 || disk.damage.lost !== undefined)
+export function hasLostEntries({ disk }: { readonly disk: DiskHealth }): boolean {
+  return disk.damage.count > 0 || disk.damage.lost !== undefined
 }

@@ -40,8 +40,6 @@ import type { Migrator } from './migrator.ts'
 
 /** A store that reads from its own process: from memory, from SQLite, or from its copy of a store on PostgreSQL. */
 export class LocalStore implements port.Store {
-  readonly keepsOrder = true
-  readonly runsChecks = true
   generation = 0
   migrator: Migrator | undefined
   readonly lastStampAtStart: bigint

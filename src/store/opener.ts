@@ -25,14 +25,12 @@ export interface LocalStoreOptions extends StoreNode {
   readonly deletesPerStep?: number
 }
 
-/** A factory for a store with a custom backend, used instead of a data directory or memory. */
+/** Opens a store on a database server, which a node uses instead of its own disk. */
 export interface StoreOpener {
   /** The data directory of the node, if the store uses one. Indexes and events are then kept there too. */
   readonly directory?: string | undefined
-  /** True if the store keeps earlier versions, so that pulled keys get one by default. */
-  readonly keepsHistory?: boolean
-  /** Opens the place of the node's files. Without it, the node refuses files. */
-  openVolume?(): Promise<Volume>
+  /** Opens the place of the node's files. */
+  openVolume(): Promise<Volume>
   /** Opens or creates the store. The caller must close it. */
   open(env: Env, node: StoreNode): Promise<Store>
 }

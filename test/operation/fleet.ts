@@ -14,6 +14,7 @@ import { scratchDir } from '../cli/command.ts'
 import { root } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
 import { ManualEnv } from '../state/manual-env.ts'
+import { openVolume } from '../support/volume.ts'
 
 export const STEP_S = 3
 
@@ -22,6 +23,7 @@ const ROUND_TRIPS = 12
 
 /** Memory that counts as a disk, and keeps pace with simulated time on any machine. */
 const store: StoreOpener = {
+  openVolume,
   open: (env, node) =>
     LocalStore.open(Object.assign(new MemoryEngine(), { durable: true }), env, node),
 }

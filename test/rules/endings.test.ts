@@ -15,6 +15,7 @@ import { Partials } from '../../src/sync/large-entries/partials.ts'
 import { connected } from '../client/connected.ts'
 import { runningNode } from '../server/running.ts'
 import { Caller } from './caller.ts'
+import { openVolume } from '../support/volume.ts'
 
 // Each thing that begins ends: timers, subscriptions, scans, parts, and the shares and places of callers.
 
@@ -103,7 +104,7 @@ async function countingEngine() {
   engine.walk = (asked) => counted(walk(asked))
   const node = await runningNode({
     memory: undefined,
-    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+    store: { openVolume, open: (env, given) => LocalStore.open(engine, env, given) },
   })
   for (const path of ['a/1', 'a/2']) await node.state.set(path, 'x'.repeat(3_000_000))
   return { engine, node }

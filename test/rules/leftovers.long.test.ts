@@ -12,6 +12,7 @@ import { openEngine } from '../../src/store/sqlite.ts'
 import { scriptedClient } from '../client/scripted.ts'
 import { directory } from '../server/directory.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
+import { openVolume } from '../support/volume.ts'
 
 /** Holds the stack of each thing that has begun and not ended. */
 function ledger() {
@@ -27,6 +28,7 @@ function ledger() {
     return () => end() && cancel()
   }
   const store: ServerOptions['store'] = {
+    openVolume,
     async open(env, options) {
       const opened = await LocalStore.open(new MemoryEngine(), env, options)
       const watch = opened.watch.bind(opened)

@@ -7,6 +7,7 @@ import { runningNode } from '../server/running.ts'
 import { GatedEngine } from '../store/gate.ts'
 import { Caller, tokenFileOf } from './caller.ts'
 import { DATA, OTHERS, PATH, request, WAYS, type Writing } from './writing.ts'
+import { openVolume } from '../support/volume.ts'
 
 // Each way to write keeps each rule of writes.
 
@@ -188,7 +189,7 @@ describe('each way to write', () => {
     const engine = new GatedEngine(new MemoryEngine())
     const prepare = await shop({
       memory: undefined,
-      store: { open: (env, node) => LocalStore.open(engine, env, node) },
+      store: { openVolume, open: (env, node) => LocalStore.open(engine, env, node) },
     })
     for (const [name, write] of ways()) {
       const writing = await prepare()

@@ -8,6 +8,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Caller } from '../rules/caller.ts'
 import { runningNode } from './running.ts'
+import { openVolume } from '../support/volume.ts'
 
 async function ask({ url }: Server, request: string, body?: string | Uint8Array, headers = {}) {
   const [method, target] = request.split(' ')
@@ -99,7 +100,7 @@ test('a node reports its full disk in the readiness check, and lists its damaged
   })
   const node = await runningNode({
     memory: undefined,
-    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+    store: { openVolume, open: (env, given) => LocalStore.open(engine, env, given) },
   })
   damaged(versionKey('a'))
   for (const write of [node.state.patch('a', {}), node.state.set('a', 1, { ifNoneMatch: '*' })])

@@ -16,6 +16,7 @@ import { Client } from './client.ts'
 import { directory } from './directory.ts'
 import { containing, logbook } from './logbook.ts'
 import { runningNode } from './running.ts'
+import { openVolume } from '../support/volume.ts'
 
 test('a node that is closed while it binds its port starts nothing, and keeps no port', async () => {
   const [env, start] = [new VirtualEnv(), vi.fn()]
@@ -69,7 +70,7 @@ test('the status and the report to peers include the age, version and address of
 test('a start that fails stops watching the files that it has read', async () => {
   const [env, secretFile] = [new VirtualEnv(), `${await directory()}/secret`]
   await writeFile(secretFile, 's'.repeat(32))
-  const store = { open: () => Promise.reject(new Error('no store')) }
+  const store = { openVolume, open: () => Promise.reject(new Error('no store')) }
   await expect(createServer({ secretFile, store }, env)).rejects.toThrow('no store')
   expect(env.timers).toBe(0)
 })
@@ -179,7 +180,7 @@ test('a failed disk makes a node unready without revealing why, and a failed cou
   const node = await runningNode({
     logger,
     memory: false,
-    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+    store: { openVolume, open: (env, given) => LocalStore.open(engine, env, given) },
   })
   vi.spyOn(node.store, 'aside').mockRejectedValue(err)
   expect((await node.app.inject('/_skerry/status')).statusCode).toBe(200)

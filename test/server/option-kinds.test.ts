@@ -6,6 +6,7 @@ import { nested, toggle, whole } from '../../src/server/options/kinds.ts'
 import { syncOptions } from '../../src/server/sync-options.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { containing } from './logbook.ts'
+import { openVolume } from '../support/volume.ts'
 
 const store = { watch() {} } as unknown as Store
 const leader = 'office:1'
@@ -48,7 +49,7 @@ test.each<[ServerConfig, object]>([
   [{ leader, pushKey: 'a' }, { keys: ['a'] }],
   [{ keys: ['a', { path: 'b', store }] }, { keys: ['a'] }],
   [{ leader: ['a:1', 'b:1'], otherLeaders: ['c:1'] }, { otherLeaders: ['b:1', 'c:1'] }],
-  [{ store: { open: () => Promise.resolve(store) } }, { data: undefined }],
+  [{ store: { openVolume, open: () => Promise.resolve(store) } }, { data: undefined }],
   [{ peers: many(1024) }, { peers: many(1024) }],
   [{ tls: { cert: 'c', key: 'k' }, tlsKey: 'own' }, { tls: { cert: 'c', key: 'own' } }],
 ])('the options of row %# are resolved', (options, resolved) => {
@@ -64,8 +65,6 @@ test('pulled patterns keep one old version, unless the history or the store says
     'b/*': 'pull',
     c: 'push',
   })
-  const open = () => Promise.resolve(store)
-  expect(resolveOptions({ ...options, store: { open } }).history).toEqual({})
 })
 
 test('paths that are opened by an option keep their own filters', () => {

@@ -8,30 +8,31 @@ import { LinkLog } from '../../src/server/links/log.ts'
 import { standingOf } from '../../src/server/links/standing.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import type { LeaderRelay, Store } from '../../src/store/store.ts'
+import type { Store } from '../../src/store/store.ts'
 import type { SyncEvent } from '../../src/sync/event.ts'
 import type { Sync } from '../../src/sync/sync.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
 import { containing, logbook } from './logbook.ts'
 import { runningNode } from './running.ts'
+import { openVolume } from '../support/volume.ts'
 
 const LEASE_LOST = expect.objectContaining({ code: 'SKERRY_LEASE_LOST' }) as Error
 
 /** The part of a shared store that hands the replication lease to a server, and takes it back. */
 function lease() {
-  const relay = { handler: undefined as LeaderRelay['handler'], ask: vi.fn(async () => undefined) }
   const held = { set: undefined as ((leads: boolean) => void) | undefined }
   const lead = (listener: (leads: boolean) => void) => {
     held.set = listener
     return () => (held.set = undefined)
   }
-  return { relay, lead, held }
+  return { lead, held }
 }
 
 test('a server replicates while it has the lease, and again each time that it gets it back', async () => {
   const { held, ...shared } = lease()
   const store: StoreOpener = {
+    openVolume,
     open: async (env, node) =>
       Object.assign(await LocalStore.open(new MemoryEngine(), env, node), shared),
   }
@@ -95,7 +96,7 @@ test('replication starts anew only after the previous one has ended, and once', 
   expect([calls.length, stopped.mock.calls.length]).toEqual([2, 1])
 })
 
-test('only the holder of the lease acts on peers; the others pass on what they can, and refuse the rest', async () => {
+test('only the holder of the lease acts on peers; the others skip what they can, and refuse the rest', async () => {
   const shared = lease()
   const { links, calls } = noting(shared)
   const extension = links.extend((sync) => sync as never)
@@ -105,22 +106,20 @@ test('only the holder of the lease acts on peers; the others pass on what they c
     links.pingQuietPeers()
     links.accept(channel as never)
     await links.measureLag()
-    await links.forget('shop')
   }
   links.start()
   for (const leads of [true, false]) shared.held.set!(leads)
   await useAll()
-  expect([calls, links.deferred, shared.relay.handler]).toEqual([[], 1000, undefined])
-  expect(shared.relay.ask.mock.calls).toEqual([[{ forget: 'shop' }]])
+  expect([calls, links.deferred]).toEqual([[], 1000])
+  await expect(links.forget('shop')).rejects.toEqual(LEASE_LOST)
   for (const use of [extension, () => links.leadership]) expect(use).toThrow(LEASE_LOST)
 
   shared.held.set!(true)
   await useAll()
-  await shared.relay.handler!({ forget: 'shop' })
-  expect(calls.join()).toBe('report 2,ping 2,accept 2,lag 2,forget 2,forget 2')
+  await links.forget('shop')
+  expect(calls.join()).toBe('report 2,ping 2,accept 2,lag 2,forget 2')
   expect([extension(), links.leadership]).toMatchObject([{ id: 2 }, 2])
-  expect([channel.close.mock.calls.length, shared.relay.ask.mock.calls.length]).toEqual([1, 1])
-  await expect(noting({}).links.forget('shop')).rejects.toEqual(LEASE_LOST)
+  expect(channel.close).toHaveBeenCalledOnce()
 })
 
 const link = { peer: 'office', url: 'u', leads: true, open: true, unrepaired: [] }

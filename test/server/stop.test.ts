@@ -7,6 +7,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { Client } from './client.ts'
 import { runningNode } from './running.ts'
+import { openVolume } from '../support/volume.ts'
 
 /** A connection that is read as text. */
 function connected(url: string): { socket: Socket; told: () => string } {
@@ -60,6 +61,7 @@ test('a stop waits for an answer that was given at once and is not read yet', as
 
 test('a stop takes at most 10 s, whatever hangs', async () => {
   const store: StoreOpener = {
+    openVolume,
     async open(env, options) {
       const opened = await LocalStore.open(new MemoryEngine(), env, options)
       return Object.assign(opened, { close: () => new Promise<void>(() => undefined) })

@@ -12,6 +12,7 @@ import { VirtualEnv } from '../../src/testing/env.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
+import { openVolume } from '../support/volume.ts'
 
 const ENGINES = {
   memory: () => Promise.resolve(new MemoryEngine()),
@@ -73,7 +74,7 @@ test.each([
     const onChange = ({ path, after }: StateChange) =>
       changed.push(`${path} ${after !== undefined}`)
     const { url, state } = await runningNode({
-      ...{ memory: false, store: { open: () => Promise.resolve(store) } },
+      ...{ memory: false, store: { openVolume, open: () => Promise.resolve(store) } },
       ...{ unique: { 'box/*': ['code'] }, filters: { 'box/*': { onChange } } },
     })
     const frames = (pattern: string) => {

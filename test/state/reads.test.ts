@@ -3,14 +3,10 @@ import type { Entry } from '../../src/core/entry.ts'
 import { TimeSlice } from '../../src/core/time-slice.ts'
 import { firstKeys, type KeyRange } from '../../src/state/reads/keys.ts'
 import type { Range } from '../../src/state/reads/range.ts'
-import { caughtUp } from '../../src/state/reads/search.ts'
 import { Selection } from '../../src/state/reads/selection.ts'
 import { newestFirst, Timeline } from '../../src/state/reads/timeline.ts'
 import type { Filter } from '../../src/state/rules/filters.ts'
-import type { Commit, EntryStore } from '../../src/store/entry-store.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
-import { passTime } from '../rules/time.ts'
 import { outcomeOf, pathsOf, scene } from './scene.ts'
 
 const entryOf = (path: string, created: number, data = '1'): Entry => {
@@ -184,31 +180,6 @@ test.each(['a/*', 'b/*'])('a sorted list forgets the entries of %s', (glob) => {
   const kept = entries.filter(({ path }) => path[0] !== glob[0])
   expect([timeline.slice(), dropped.length]).toEqual([kept, 3 - kept.length])
   expect(entries.flatMap(({ path }) => timeline.get(path) ?? [])).toEqual(kept)
-})
-
-test.each([
-  [7, true],
-  [6, false],
-])('a shared store at 7 whose listeners reach %d has caught up: %s', async (seq, expected) => {
-  const env = new VirtualEnv()
-  const listeners = new Set<(commit: Commit) => void>()
-  const store = {
-    seq: 5,
-    list: async () => ({ seq: 7, entries: [] }),
-    watch(listener: (commit: Commit) => void) {
-      listeners.add(listener)
-      return () => listeners.delete(listener)
-    },
-  }
-  const ended = vi.fn()
-  void caughtUp(store as unknown as EntryStore, env).then(ended)
-  await passTime(env, 999)
-  store.seq = seq
-  for (const listener of listeners) listener({ changes: [], seq })
-  await passTime(env, 0)
-  expect(ended.mock.calls.length).toBe(Number(expected))
-  if (!expected) await passTime(env, 1)
-  expect([ended.mock.calls, listeners.size, env.timers]).toEqual([[[expected]], 0, 0])
 })
 
 test('a history comes in pages of 100, with the current version on the first only', async () => {

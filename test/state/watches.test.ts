@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Entry } from '../../src/core/entry.ts'
 import { ListContents } from '../../src/state/live/contents.ts'
 import type { Filters } from '../../src/state/rules/filters.ts'
 import { code, scene } from './scene.ts'
@@ -74,17 +73,6 @@ describe.each(Object.entries(FILTERS))('with %s', (_, filters) => {
 })
 
 describe('a watch', () => {
-  test('with conditions drops an entry that a summarized commit has changed', async () => {
-    const { values, store, fill, pass, announce } = await scene()
-    await fill(2)
-    const watch = values.watch('a/*', { where: { n: 1 } })
-    await pass()
-    const after: Entry = { ...(await store.read('a/1'))!, data: '{"n":7}' }
-    const change = { seq: store.seq, entry: after, before: undefined, after, from: '' }
-    await announce({ summarized: true, changes: [change] })
-    expect(watch.value).toEqual([])
-  })
-
   test('lingers for 30 s after its end, among at most 64', async () => {
     const { values, state, pass } = await scene()
     for (let n = 0; n < 65; n++) values.watch(`a/${n}`).close()

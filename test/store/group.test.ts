@@ -2,6 +2,8 @@ import { expect, test } from 'vitest'
 import { type Entry, timestampOf } from '../../src/core/entry.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { TimeSlice } from '../../src/core/time-slice.ts'
+import { Corrections } from '../../src/store/commit/corrections.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { Group } from '../../src/store/commit/group.ts'
 import type { StoredVersion } from '../../src/store/stored-version.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -29,6 +31,11 @@ function collecting(): Group {
       horizon: () => 0n,
       horizons: () => [],
       withheld: () => undefined,
+      corrections: new Corrections(new MemoryEngine(), () => [], env.hash),
+      guards: [],
+      rangeDeletes: [],
+      isDamaged: () => false,
+      deliver: () => Promise.reject(new Error('no action is called here')),
     },
     5,
   )

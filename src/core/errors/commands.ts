@@ -91,10 +91,6 @@ export const commandErrors = {
     message: (dir: string) =>
       `this node does not keep its data in '${excerpt(dir)}'; name the one that does with --url`,
   },
-  BACKUP_UNAVAILABLE: {
-    status: 501,
-    message: () => 'this node stores its data in another system; take the backup there',
-  },
   FILE_FAILED: {
     status: 500,
     message: (file: string, why: string) => `'${file}' can't be read or written: ${why}`,

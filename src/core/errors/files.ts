@@ -22,9 +22,4 @@ export const fileErrors = {
     status: 507,
     message: () => 'the node has no disk space for this file; free some space, and upload it again',
   },
-  FILES_UNAVAILABLE: {
-    status: 501,
-    message: () =>
-      'a node on Redis or on a store of your own keeps no files; use a data directory or PostgreSQL',
-  },
 } as const

@@ -111,11 +111,6 @@ export const stateErrors = {
       `this change of '${excerpt(path)}' can't be undone: ${why}; nothing was written` +
       (mayRevert ? '. An operator can undo it with skerry revert, which keeps later work' : ''),
   },
-  HISTORY_UNAVAILABLE: {
-    status: 501,
-    message: () =>
-      "this store keeps no history; leave out the option 'history', or keep the entries in a data directory",
-  },
   CURSOR_GONE: {
     status: 410,
     message: (why: string) =>
@@ -139,11 +134,6 @@ export const stateErrors = {
     status: 429,
     message: (limit: number) =>
       `you already have ${limit} requests waiting for the feed; use fewer requests with a wider glob`,
-  },
-  FEED_UNAVAILABLE: {
-    status: 501,
-    message: () =>
-      'a store on Redis, or one of your own, has no feed; follow a linked node that has a data directory',
   },
   WEBHOOK_UNKNOWN: {
     status: 404,
@@ -184,11 +174,6 @@ export const stateErrors = {
     status: 503,
     message: (pattern: string, seconds: number) =>
       `the transaction conflicted with other writes to '${excerpt(pattern)}' for ${seconds} s; nothing was written, so try again, or read less`,
-  },
-  TRANSACTIONS_UNAVAILABLE: {
-    status: 501,
-    message: () =>
-      'a store on Redis, or one of your own, has no transactions; use a data directory or PostgreSQL',
   },
   ALREADY_WRITTEN: {
     status: 409,

@@ -25,7 +25,7 @@ export interface HistoryProps {
 /** Lists the versions of a path, each with its change, author and time. */
 export function History({ path, loaded: { value, error }, loadOlder, ...actions }: HistoryProps) {
   const { versions = [], additions = [], hasOlder = false } = value ?? {}
-  if (error?.code === 'SKERRY_HISTORY_UNAVAILABLE' || (!error && versions.length === 0)) return null
+  if (!error && versions.length === 0) return null
   return (
     <section class="history" aria-label="History">
       <h3>History</h3>

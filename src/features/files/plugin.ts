@@ -14,13 +14,13 @@ declare module '../../server/feature.ts' {
   interface FeatureNode {
     /**
      * Stores a file, and returns the reference to write into an entry.
-     * @throws SKERRY_FILE_TOO_LARGE, SKERRY_FILES_FULL, SKERRY_FILES_UNAVAILABLE
+     * @throws SKERRY_FILE_TOO_LARGE, SKERRY_FILES_FULL
      * @example const picture = await node.putFile(await openAsBlob('tea.png', { type: 'image/png' }))
      */
     putFile(blob: Blob): Promise<FileReference>
     /**
      * Reads a file that the entry at `path` refers to. Waits up to 5 s for one that other nodes have.
-     * @throws SKERRY_FILE_UNKNOWN, SKERRY_FILE_NOT_HERE, SKERRY_FILES_UNAVAILABLE
+     * @throws SKERRY_FILE_UNKNOWN, SKERRY_FILE_NOT_HERE
      * @example await writeFile('tea.png', await node.readFile('articles/tea', picture))
      */
     readFile(path: string, file: FileReference): Promise<AsyncIterable<Uint8Array>>

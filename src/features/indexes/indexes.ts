@@ -15,9 +15,6 @@ import { fitInto } from './memory.ts'
 import { Moment } from './moment.ts'
 import { UniqueFields } from './uniqueness.ts'
 
-/** The number of concurrent reads from a remote store. */
-const READS_AT_ONCE = 32
-
 export interface IndexOptions extends IndexContext {
   /** The fields to index, by glob. Default none. */
   readonly index?: Readonly<Record<string, readonly string[]>>
@@ -63,7 +60,7 @@ export class Indexes implements SecondaryIndexes {
       store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
     }
     const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
-    if (withUnique.length > 0) this.uniqueness = new UniqueFields(store, env, withUnique)
+    if (withUnique.length > 0) this.uniqueness = new UniqueFields(store, withUnique)
     snapshots?.files.keepOnly(byValue.map(({ snapshot }) => snapshot!.name)).catch(snapshots.failed)
   }
 
@@ -196,26 +193,18 @@ export class Indexes implements SecondaryIndexes {
     visitor: (entry: Entry) => void,
     isDone?: (next: Position) => boolean,
   ): Promise<boolean> {
-    const moment = new Moment(this.#store, this.#env, glob)
+    const moment = new Moment(this.#store, glob)
     const slice = new TimeSlice(this.#env)
-    const atOnce = this.#store.readNow === undefined ? READS_AT_ONCE : 1
-    const paths: string[] = []
-    const read = async (): Promise<boolean> => {
-      const entries = await moment.read(paths.splice(0))
-      for (const entry of entries ?? []) {
-        visitor(entry)
-        if (atOnce > 1 && slice.isOver) await slice.next()
-      }
-      return entries !== undefined
-    }
     try {
       for (const place of places) {
         if (slice.isOver) await slice.next()
         if (place === undefined) continue
         if (isDone?.(place)) break
-        if (paths.push(place.path) === atOnce && !(await read())) return false
+        const entry = await moment.read(place.path)
+        if (moment.isLost) return false
+        if (entry !== undefined) visitor(entry)
       }
-      return paths.length === 0 || (await read())
+      return true
     } finally {
       moment.close()
     }

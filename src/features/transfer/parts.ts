@@ -171,7 +171,7 @@ export class Imports {
 
   #report(error: unknown): void {
     // Skip the report after a disk failure, since the store reports that.
-    if (this.#store.available === false || this.#isClosed) return
+    if (!this.#store.available || this.#isClosed) return
     throwLater(this.#env, skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error)))
   }
 

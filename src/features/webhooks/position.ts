@@ -65,7 +65,7 @@ export class StoredPosition {
   async recover(): Promise<void> {
     const { path, cursor } = await this.load()
     const { seq, began, head } = parseCursor(path, cursor)
-    const { purgedSeq = 0, seq: newest } = this.#store
+    const { purgedSeq, seq: newest } = this.#store
     const gap = Math.max(seq, began) < purgedSeq ? 'purged' : 'lost'
     await this.save({ ...this.#at(head <= newest ? seq : 0, purgedSeq, path), gap })
   }

@@ -56,7 +56,7 @@ export class RefusedWrites {
     this.#store = store
     this.#env = env
     this.#task = new PeriodicTask(env, REFRESH_MS, async () => {
-      if (store.available === false) return
+      if (!store.available) return
       try {
         await this.#inOrder(() => this.#load())
         // Only a shared store has other writers.

@@ -73,12 +73,12 @@ export function storeStatus(
   { epoch, run, seq, durable, disk }: Store,
   besides: readonly PartDamage[],
 ) {
-  const { trouble, damage, unrescued } = disk ?? {}
-  const parts: PartDamage[] = [...(damage === undefined ? [] : [['', damage] as const]), ...besides]
+  const { trouble, damage, unrescued } = disk
+  const parts: PartDamage[] = [['', damage], ...besides]
   const inPart = (part: string, text: string) => (part === '' ? text : `${part}: ${text}`)
   const named = parts.flatMap(([part, of]) => of.list(MAX_DAMAGED).map((key) => inPart(part, key)))
   const lost = [
-    unrescued ?? damage?.lost,
+    unrescued ?? damage.lost,
     ...besides.map(([part, of]) => of.lost && inPart(part, of.lost)),
   ].filter((why) => why !== undefined)
   return {

@@ -47,8 +47,7 @@ export async function unseenPeers(
     })
     const isAhead = keys.some(overlaps) && behind.some(keepsLostWrites)
     const missesRestore = (key: string) =>
-      store.beganEmpty === false &&
-      !isOwnEpoch(store, store.acknowledged(nodeId, key)?.ownEpoch ?? '')
+      !store.beganEmpty && !isOwnEpoch(store, store.acknowledged(nodeId, key)?.ownEpoch ?? '')
     if (isAhead || (isLate && keys.filter(overlaps).some(missesRestore)))
       unseen.unrecovered.push(nodeId)
     else if (isUnconfirmed) unseen.unconfirmed.push(nodeId)

@@ -135,7 +135,7 @@ function filtersOf({ filters, open, openRead }: AllOptions): Filters {
  * Returns how many old versions to keep for each path or glob. Paths that only receive the leader's changes keep one by
  * default, so that local data can be recovered after the leader has overwritten it.
  */
-function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
+function historyOf(keys: readonly ResolvedKey[], { history }: AllOptions): HistoryCounts {
   const named = Object.keys(history)
   for (const pattern of named) {
     const key = keys.find((one) => one.store !== undefined && covers(one.path, pattern))
@@ -143,7 +143,6 @@ function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions)
     const why = `'${key.path}' has a store of its own, of which no history is kept; leave it out`
     throw skerryError('OPTION_INVALID', 'history', pattern, why)
   }
-  const pulled = store === undefined || store.keepsHistory ? pulledKeys(keys) : []
-  const unnamed = pulled.filter((key) => !named.some((pattern) => covers(pattern, key)))
+  const unnamed = pulledKeys(keys).filter((key) => !named.some((pattern) => covers(pattern, key)))
   return Object.freeze({ ...Object.fromEntries(unnamed.map((key) => [key, 1])), ...history })
 }

@@ -35,7 +35,7 @@ const basics = group('General', {
   store: {
     kind: value<StoreOpener>(
       'one such as postgresStore(url)',
-      (given) => typeof given?.open === 'function',
+      (given) => typeof given?.open === 'function' && typeof given.openVolume === 'function',
     ),
     text: 'Keeps the data elsewhere, as `postgresStore` of `skerry/postgres` does.',
     isStorage: true,

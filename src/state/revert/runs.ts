@@ -2,7 +2,7 @@ import { pack, readTimestamp, readText, readTuple, unpack } from '../../core/cod
 import type { RevertRun } from '../../core/merge/merge.ts'
 import { timestampKey } from '../../store/layout.ts'
 import { RECORD } from '../../store/records.ts'
-import type { StateOptions } from '../options.ts'
+import type { Store } from '../../store/store.ts'
 
 // Stores the periods that this node has reverted. A revert leaves no trace at a path whose mistake is overwritten, so a
 // revert of that later write would otherwise bring the mistake back.
@@ -18,8 +18,8 @@ export interface StoredRun extends RevertRun {
 }
 
 /** Reads the runs, oldest first. */
-export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[]> {
-  return ((await store.notes?.(RECORD.reverted)) ?? []).map(({ value }) => {
+export async function loadRuns(store: Store): Promise<StoredRun[]> {
+  return (await store.notes(RECORD.reverted)).map(({ value }) => {
     const [pattern, since, until, by, beganAt, endedAt, upTo, hasRefusals, isInterrupted] =
       readTuple(unpack(value), 'revert')
     return {
@@ -38,7 +38,7 @@ export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[
 
 /** Saves a run, or its further progress, and drops the oldest of `stored` beyond the limit. */
 export async function saveRun(
-  store: StateOptions['store'],
+  store: Store,
   run: StoredRun,
   stored: readonly StoredRun[],
 ): Promise<void> {
@@ -56,7 +56,7 @@ export async function saveRun(
     run.isInterrupted,
   ])
   const dropped = stored.slice(0, 1 - MAX_RUNS).map((old) => ({ name: nameOf(old) }))
-  await store.saveNotes?.([...dropped, { name: nameOf(run), value }], 'any server')
+  await store.saveNotes([...dropped, { name: nameOf(run), value }], 'any server')
 }
 
 function nameOf({ beganAt }: StoredRun): string {

@@ -15,8 +15,8 @@ export class ReadSet {
   readonly #stale = new Set<string>()
 
   constructor(store: Pick<EntryStore, 'watch'>) {
-    this.close = store.watch(({ changes, deleted = [], bulk, rewound, summarized }) => {
-      if (rewound || summarized) for (const pattern of this.#reads.keys()) this.#stale.add(pattern)
+    this.close = store.watch(({ changes, deleted = [], bulk, rewound }) => {
+      if (rewound) for (const pattern of this.#reads.keys()) this.#stale.add(pattern)
       else this.#see(changes, bulk ? [...deleted, ...bulk.patterns] : deleted)
     })
   }

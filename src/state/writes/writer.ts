@@ -345,7 +345,7 @@ export class Writer {
       const indexed = uniqueness?.ready(plan.writes)
       if (indexed) await indexed
       const writing = (uniqueness ?? store).write(plan.writes)
-      if (store.keepsOrder) pass?.()
+      pass?.()
       written = await writing
     } catch (error) {
       place?.release()

@@ -20,7 +20,7 @@ const TRIM_AFTER = 1000
 const RELEASE_BATCH = 1000
 
 /** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
-type Submit = <T>(run: (group: Group) => T, paths: readonly string[]) => Promise<T>
+type Submit = <T>(run: (group: Group) => T) => Promise<T>
 
 type Reader = Pick<StoreEngine, 'scan' | 'walk'>
 
@@ -74,7 +74,7 @@ export class DeferredVersions {
     }
     if (this.#closed) return
     if (paths.length > 0) {
-      await this.#submit((group) => paths.forEach((path) => group.release(path)), paths)
+      await this.#submit((group) => paths.forEach((path) => group.release(path)))
       // Look again: more may be due, or some of these stayed hidden because the clock was put back.
       return this.review()
     }
@@ -96,7 +96,7 @@ export class DeferredVersions {
     this.#listed = 0
     const old = (await recordsAt(this.#engine, KIND.overruled)).slice(0, -MAX_OVERRULED)
     if (old.length === 0 || this.#closed) return
-    await this.#submit((group) => old.forEach(([key]) => group.keep({ key })), [])
+    await this.#submit((group) => old.forEach(([key]) => group.keep({ key })))
   }
 
   close(): void {

@@ -76,7 +76,7 @@ function writeSeqOf({ seq, replaced }: StoredVersion): number {
 }
 
 /** Collects the paths with timestamps too far in the future, and tracks the highest acceptable timestamp. */
-export class DriftSurvey {
+class DriftSurvey {
   /** The paths with a current or former version whose timestamp is too far in the future. */
   readonly ahead = new Set<string>()
   highest = 0n
@@ -94,7 +94,7 @@ export class DriftSurvey {
 }
 
 /** True if a clock correction may lower this version's timestamp. Only unacknowledged local writes qualify. */
-export function mayLower(stored: StoredVersion, knowledge: Knowledge, clock: HybridClock): boolean {
+function mayLower(stored: StoredVersion, knowledge: Knowledge, clock: HybridClock): boolean {
   // A write that overrules a future-dated version needs its high timestamp, unless no peer knows that version.
   const mustStay =
     stored.entry.overrules && (!stored.replaced?.own || clock.isAhead(floorOf(stored, knowledge)))

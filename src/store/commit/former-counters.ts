@@ -40,11 +40,11 @@ export function formerCounterOps(changes: readonly Change[], now: bigint, hash: 
 
 /** Reads the metadata records of former counters, each only once. Make one for each request. */
 export class FormerCounters {
-  readonly #store: Partial<Pick<Store, 'notes'>>
+  readonly #store: Pick<Store, 'notes'>
   readonly #hash: Hash
   readonly #overwritten = new Map<string, bigint>()
 
-  constructor(store: Partial<Pick<Store, 'notes'>>, hash: Hash) {
+  constructor(store: Pick<Store, 'notes'>, hash: Hash) {
     this.#store = store
     this.#hash = hash
   }
@@ -58,7 +58,7 @@ export class FormerCounters {
 
   async #read(field: string): Promise<bigint> {
     const { name, id } = slotOf(field, this.#hash)
-    const [record] = (await this.#store.notes?.(name)) ?? []
+    const [record] = await this.#store.notes(name)
     const [noted, timestamp] = record ? readTuple(unpack(record.value), 'counter') : []
     return noted === id ? readTimestamp(timestamp, 'timestamp') : -1n
   }

@@ -14,8 +14,7 @@ import type { EngineOp } from '../engine.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** A store without these leaves the timestamps of devices alone. */
-  readonly corrections?: Corrections
+  readonly corrections: Corrections
   /** The age from which additions may fold. Default: 30 days. */
   readonly tombstoneTtlMs?: number | undefined
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
@@ -25,7 +24,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly archive?: VersionHistory | undefined
   readonly migrator?: Migrator | undefined
   readonly annotator?: Annotator | undefined
-  readonly guards?: Iterable<(entry: Entry) => void>
+  readonly guards: Iterable<(entry: Entry) => void>
   /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): StoredVersion | undefined
   /** Reads a durable metadata record by its storage key. No other server may change it before this commit. */
@@ -34,10 +33,10 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly maxLoadedCharacters?: number | undefined
   /** Lets a request with many writes yield to the event loop between them. */
   readonly slice: TimeSlice
-  /** Applies the write of an offline client once. Absent in a store that runs no checks. */
-  deliver?(origin: string, delivery: Delivery): Promise<Delivered>
+  /** Applies the write of an offline client once. */
+  deliver(origin: string, delivery: Delivery): Promise<Delivered>
   /** True if the path's record is corrupt on disk. */
-  isDamaged?(path: string): boolean
+  isDamaged(path: string): boolean
   /** Deletes of whole globs whose per-entry tombstones are not all written yet. */
-  readonly rangeDeletes?: readonly RangeDelete[]
+  readonly rangeDeletes: readonly RangeDelete[]
 }

@@ -72,7 +72,7 @@ export class Group extends Staging {
 
   /** @param seq the newest durable sequence number */
   constructor(context: GroupContext, seq: number) {
-    super(seq, context.epoch, context.rangeDeletes ?? [])
+    super(seq, context.epoch, context.rangeDeletes)
     this.#context = context
     this.slice = context.slice
     this.mark = context.clock.mark
@@ -93,7 +93,7 @@ export class Group extends Staging {
 
   /** The range deletes made in this commit. */
   get newRanges(): RangeDelete[] {
-    return this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
+    return this.rangeDeletes.slice(this.#context.rangeDeletes.length)
   }
 
   /** Reads a path's record as this commit sees it. If a range delete covers the path, first writes its tombstone. */
@@ -201,7 +201,7 @@ export class Group extends Staging {
     const stored = this.held(at)
     const base = write.edit ? this.#previewMigration(stored) : stored
     const seen = visible(base)
-    const isDamaged = stored === undefined && this.#context.isDamaged?.(at) === true
+    const isDamaged = stored === undefined && this.#context.isDamaged(at)
     const data = decide(seen, isDamaged, stored?.visibleEntry !== undefined)
     const isThere = seen !== undefined || isDamaged
     if (data === undefined || (data === null && !isThere)) return left(stored)
@@ -213,7 +213,7 @@ export class Group extends Staging {
     const made = { path: at, data, next, by, device: write.call?.origin }
     const edited = (write.edit ?? write.restated) && editedEntry(base, write, made, this.#context)
     const entry = this.#migrated(edited ?? this.#version(stored, made))
-    if (!write.restated) for (const check of this.#context.guards ?? []) check(entry)
+    if (!write.restated) for (const check of this.#context.guards) check(entry)
     if (write.restated && data === stored?.entry.data) this.#recordRestamped(entry, stored)
     else this.#put(entry, '', stored)
     if (!write.restated && !write.relayed) this.#annotate(entry, seen)
@@ -258,7 +258,7 @@ export class Group extends Staging {
   #restore(write: Write): Written {
     const path = write.path as string
     const stored = this.held(path)
-    if (stored === undefined && this.#context.isDamaged?.(path))
+    if (stored === undefined && this.#context.isDamaged(path))
       throw skerryError('ENTRY_DAMAGED', path)
     const entry = restoredEntry(stored, write, this.#horizon(path), this.#context)
     if (entry === undefined) return left(stored)
@@ -269,7 +269,7 @@ export class Group extends Staging {
 
   async #deliverCall({ path, by, decide, call, delivery }: Write): Promise<Written> {
     const at = path as string
-    const { outcome } = await this.#context.deliver!(call!.origin, {
+    const { outcome } = await this.#context.deliver(call!.origin, {
       ...delivery!,
       path: at,
       by,
@@ -365,7 +365,7 @@ export class Group extends Staging {
       return 'written'
     }
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
-    const isDamaged = () => stored === undefined && this.#context.isDamaged?.(path) === true
+    const isDamaged = () => stored === undefined && this.#context.isDamaged(path)
     if (delivery.isVoid?.(visible(stored)) && !isDamaged()) {
       // The stored tombstone may be this very write, delivered to another node before.
       const [dry] = deliveredEntry(
@@ -401,12 +401,12 @@ export class Group extends Staging {
       this.#putDelivered(entry, stored)
       // A clock correction would take an old write on a future-dated version for one of just now.
       const isOld = entry.overrules && clock.time() - stamp > FRESH_NS
-      if (isOld || !corrections) this.#pinTimestamp(path)
+      if (isOld) this.#pinTimestamp(path)
       else if (keepsTimestamp(delivery, origin, stored?.entry)) {
         const isBeforeLast = stored && lastWriteIn(stored.entry).stamp === lastWriteIn(entry).stamp
         this.#pinTimestamp(path, isBeforeLast && !entry.overrules ? stamp : undefined)
       }
-      if (correction) corrections?.saveEntry(this, path, correction)
+      if (correction) corrections.saveEntry(this, path, correction)
       if (stamp === delivery.stamp) noteUnconfirmedStep(delivery, origin, this, this.#context)
       this.#annotate(entry, stored?.entry)
     }

@@ -41,7 +41,7 @@ export function deliveryTime(
   const { clock, corrections } = context
   const { stamp, step, setBack, path } = delivery
   if (step === 0n && !setBack) return { stamp }
-  const periods = corrections?.periods(commit) ?? []
+  const periods = corrections.periods(commit)
   if (periods.length === 0 && !step) return { stamp }
   const saved = correctionOf(path, commit, context)
   const minted = mintedTimestamp(delivery)
@@ -76,7 +76,7 @@ export function correctionOf(
   commit: Staging,
   context: GroupContext,
 ): EntryCorrection | undefined {
-  const saved = context.corrections?.ofEntry(commit, path)
+  const saved = context.corrections.ofEntry(commit, path)
   return saved && saved.last >= horizonAt(context.clock.time(), context) ? saved : undefined
 }
 

@@ -123,8 +123,8 @@ export function noteUnconfirmedStep(
 ): void {
   // A step that would date the addition in the future is one of the device's own clock.
   if (amounts && step > 0n && !clock.isAhead(stamp + step))
-    corrections?.saveUnconfirmedStep(commit, origin, step, stamp)
-  if (!amounts && setBack) corrections?.saveUnconfirmedStep(commit, origin, 0n, stamp)
+    corrections.saveUnconfirmedStep(commit, origin, step, stamp)
+  if (!amounts && setBack) corrections.saveUnconfirmedStep(commit, origin, 0n, stamp)
 }
 
 /** Finds the counters in which a peer's reset erases an addition that may be later. That peer may never see it. */
@@ -134,7 +134,7 @@ function uncertainByStep(
   context: GroupContext,
 ): string[] {
   const { corrections, nodeId } = context
-  if (!corrections || !offered || !before?.members || before === after) return []
+  if (!offered || !before?.members || before === after) return []
   const steps = corrections.unconfirmedSteps(commit)
   const slowPeriods = corrections.periods(commit).filter(({ shift }) => shift > 0n)
   if (steps.length === 0 && slowPeriods.length === 0) return []
@@ -162,7 +162,7 @@ function uncertainBySetBack(
   commit: Staging,
   { corrections, nodeId }: GroupContext,
 ): string[] {
-  if (!corrections || !offered || !after.members || before === after) return []
+  if (!offered || !after.members || before === after) return []
   const slowPeriods = corrections.periods(commit).filter(({ shift }) => shift > 0n)
   if (slowPeriods.length === 0) return []
   return corrections.unconfirmedSteps(commit).flatMap(({ origin, step, to: last }) => {
@@ -191,7 +191,7 @@ function uncertainByInexactCorrection(
   context: GroupContext,
 ): string[] {
   if (!offered || !before?.members || before === after) return []
-  const periods = context.corrections?.periods(commit) ?? []
+  const periods = context.corrections.periods(commit)
   if (periods.length === 0) return []
   const old = counterResetsIn(before)
   const resets = [...counterResetsIn(before, after)].filter(
@@ -280,7 +280,7 @@ function relevantCorrection(
   const { clock, corrections } = context
   const isFresh =
     delivery && !delivery.setBack && !clock.isBeyondDrift(clock.time() - delivery.stamp)
-  if (isFresh || !corrections?.periods(commit).length) return undefined
+  if (isFresh || corrections.periods(commit).length === 0) return undefined
   return correctionOf(after.path, commit, context)
 }
 

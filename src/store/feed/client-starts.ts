@@ -87,9 +87,6 @@ export class ClientStarts {
   }
 }
 
-export function startKeys(outbox: string): string[] {
-  return [lastStartKey(outbox), earlierStartsKey(outbox)]
-}
 
 function readStart(start: unknown): Start {
   const [id, spans] = readTuple(start, 'start')

@@ -63,6 +63,6 @@ export class DeliveryConflicts {
   }
 }
 
-export function conflictsKey(outbox: string): string {
+function conflictsKey(outbox: string): string {
   return metadataKey(RECORD.conflicted + outbox)
 }

@@ -9,10 +9,10 @@ import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
 import { visible } from '../stored-version.ts'
-import { ClientStarts, startKeys } from './client-starts.ts'
-import { conflictsKey, DeliveryConflicts } from './conflicts.ts'
+import { ClientStarts } from './client-starts.ts'
+import { DeliveryConflicts } from './conflicts.ts'
 import { lateWritesName, withLateWrite } from './late-writes.ts'
-import { lastTimestampOf, Losses, lossesKey } from './losses.ts'
+import { lastTimestampOf, Losses } from './losses.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
@@ -119,20 +119,6 @@ export async function deliver(
   losses.save(deliveries, delivered)
   conflicts.save()
   return delivered
-}
-
-/** Lists the keys of the metadata records that {@link deliver} may read. */
-export function metadataKeysOf(origin: string, deliveries: readonly Delivery[]): string[] {
-  const outboxes = outboxesOf(deliveries)
-  return [
-    markKey(origin),
-    ...deliveries.flatMap(({ path, lateIn }) => (lateIn ? metadataKey(lateWritesName(path)) : [])),
-    ...outboxes.map(spansKey),
-    ...outboxes.map(restampedKey),
-    ...outboxes.flatMap(startKeys),
-    ...[origin, ...outboxes].map(lossesKey),
-    ...[origin, ...outboxes].map(conflictsKey),
-  ]
 }
 
 function outboxesOf(deliveries: readonly Delivery[]): string[] {

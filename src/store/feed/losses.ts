@@ -95,6 +95,6 @@ export function outcomeOfAll(parts: readonly Delivered[]): Outcome {
   return outcome === 'written' && found('overruled') ? 'partly' : outcome
 }
 
-export function lossesKey(outbox: string): string {
+function lossesKey(outbox: string): string {
   return metadataKey(RECORD.lost + outbox)
 }

@@ -24,8 +24,8 @@ export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly ledger: PeerPositions
   readonly horizons: Horizons
-  /** Queues `run` for the next group commit. `paths` lists the entries that `run` reads. */
-  submit<T>(run: (group: Group) => Promise<T>, paths: readonly string[]): Promise<T>
+  /** Queues `run` for the next group commit. */
+  submit<T>(run: (group: Group) => Promise<T>): Promise<T>
 }
 
 /**
@@ -49,8 +49,7 @@ export class Collection {
       const due = await this.#due(after, rule, retainedFrom)
       const last = due.at(-1)
       if (last === undefined) return 0
-      const paths = due.map(({ path }) => path)
-      const gone = await this.#parts.submit((group) => this.#collect(group, due, rule), paths)
+      const gone = await this.#parts.submit((group) => this.#collect(group, due, rule))
       if (gone > 0) return gone
       // Later tombstones may be purged even though this whole batch is kept.
       after = last.seq

@@ -141,7 +141,6 @@ export function writesSuite(options: StoreSuiteOptions): void {
       const visited: unknown[] = []
       const seq = await store.visit(pattern, (entry) => visited.push(entry))
       assert.deepEqual({ seq, entries: visited }, await store.list(pattern))
-      if (store.pages === undefined) continue
       const streamed: unknown[] = []
       for await (const entries of store.pages.stream(pattern)) streamed.push(...entries)
       assert.deepEqual(streamed, visited)
@@ -150,7 +149,6 @@ export function writesSuite(options: StoreSuiteOptions): void {
 
   test('pages have all that a key covers, tombstones included', async (scene) => {
     const store = await scene.store()
-    if (store.pages === undefined) return
     const paths = Array.from({ length: 1500 }, (_, n) => `a/${n}`)
     // So much that a store on a disk reads a page in several pieces.
     const text = JSON.stringify('x'.repeat(600))

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
-import { serverOn, started } from '../../features/postgres/nodes.ts'
+import { serverOn } from '../../features/postgres/nodes.ts'
 import { newName, withPostgres } from '../../features/postgres/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { dataOf, tablet } from './tablet.ts'

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { postgresStore } from '../../../src/postgres.ts'
 import { RECORD } from '../../../src/store/records.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'

@@ -4,13 +4,11 @@ import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { FolderVolume } from '../../../src/store/folder-volume.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
-import { tablet } from '../../client/offline/tablet.ts'
 import { releasedBuild } from '../../released/builds.ts'
-import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
-import { serverOn, started } from '../postgres/nodes.ts'
+import { serverOn } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
-import { arrives, hashOfBlob, onDisk, outcome, PATIENT, photo, stored, tokenOf } from './scene.ts'
+import { arrives, hashOfBlob, onDisk, outcome, PATIENT, photo, stored } from './scene.ts'
 
 describe('on PostgreSQL', () => {
   const postgres = withPostgres()

@@ -1,14 +1,8 @@
 import { type EventEmitter, once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { skerryError } from '../../../src/core/errors.ts'
-import {
-  createServer,
-  type Filters,
-  type Server,
-  type ServerOptions,
-  type StoreOpener,
-} from '../../../src/index.ts'
+import { createServer, type Filters, type Server, type ServerOptions } from '../../../src/index.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'

@@ -86,17 +86,6 @@ test('an index follows a bulk commit by its written entries, and skips its late 
   expect(pathsOf(await values.list('a/*', { where: { n: 0 } }))).toEqual(['a/0'])
 })
 
-test('an index does not trust the replaced entries of a summarized commit', async () => {
-  const { store, values, fill, announce } = await indexed(INDEX)
-  await fill(1)
-  const after = { ...store.readNow('a/0')!, data: '{"n":7}' }
-  await announce({
-    summarized: true,
-    changes: [{ seq: 1, entry: after, before: { ...after }, after, from: '' }],
-  })
-  expect((await values.count('a/*', { groupBy: 'n' })).groups).toEqual([{ value: 7, count: 1 }])
-})
-
 test('an index follows the overwrite of a long entry', async () => {
   const { values, fill } = await indexed(INDEX)
   await fill(0)

@@ -5,6 +5,7 @@ import type { Server } from '../../../src/index.ts'
 import { GatedEngine } from '../../store/gate.ts'
 import { Fleet, type Member, SkewedClock, type TransportChoice, TRANSPORTS } from './fleet.ts'
 import { becomes, shows } from '../../server/shown.ts'
+import { openVolume } from '../../support/volume.ts'
 
 // The defects of pivot that lose or hide data, between Skerry nodes over real sockets, by each
 // transport. The others are in operation.test.ts, and src/sim/pivot-defects.ts scripts them over
@@ -205,6 +206,7 @@ function holes(choice: TransportChoice): void {
   test('holes in a catch-up: writes that fail in the middle of a catch-up leave no hole', async () => {
     const engine = new GatedEngine(new MemoryEngine())
     const store = {
+      openVolume,
       open: (env: Parameters<typeof LocalStore.open>[1]) =>
         LocalStore.open(engine, env, { nodeId: 'node1' }),
     }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Server } from '../../../src/index.ts'
 import { scratchDir, serve } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'

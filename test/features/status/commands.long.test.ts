@@ -7,6 +7,7 @@ import type { StoreOpener } from '../../../src/store/opener.ts'
 import { runningNode } from '../../server/running.ts'
 import { scratchDir, serve } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { openVolume } from '../../support/volume.ts'
 
 test('status --json prints what the node answers', async () => {
   const { url } = await runningNode({ id: 'reef' })
@@ -45,7 +46,7 @@ test('status begins with what is wrong, and with --check exits with 1 if there i
     ])
     return store
   }
-  const again = await runningNode({ memory: false, store: { open }, id: 'reef' })
+  const again = await runningNode({ memory: false, store: { openVolume, open }, id: 'reef' })
   const told = await ask(again, '--check')
   expect(told.code).toBe(1)
   expect(told.stdout).toMatch(/^1 thing to look into, none urgent\. .*\nlater {2}old was replaced/)

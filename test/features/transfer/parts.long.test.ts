@@ -5,6 +5,7 @@ import { MemoryEngine } from '../../../src/store/memory.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { put, version } from '../../../src/testing/store/scene.ts'
 import { runningNode } from '../../server/running.ts'
+import { openVolume } from '../../support/volume.ts'
 
 const ENTRIES = Array.from({ length: 2 * PART_ENTRIES + 1 }, (_, at) => version(`a/${at}`, 1, '1'))
 
@@ -37,7 +38,7 @@ test('a long import takes several commits, and a node finishes all or none of it
   ])
   const found = []
   for (const disk of disks) {
-    const opener = { open: () => LocalStore.open(disk, new VirtualEnv()) }
+    const opener = { openVolume, open: () => LocalStore.open(disk, new VirtualEnv()) }
     const { store: again } = await runningNode({ memory: false, store: opener })
     found.push((await again.list('a/*')).entries.length)
     expect(await again.notes('import')).toEqual([])

@@ -1,5 +1,5 @@
 import { copyFile } from 'node:fs/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ServerOptions } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { Client } from '../../server/client.ts'

@@ -1,5 +1,5 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
-import { createServer, type Server } from '../../../src/index.ts'
+import { describe, expect, test } from 'vitest'
+import { type Server } from '../../../src/index.ts'
 import { ready, serverOn } from '../postgres/nodes.ts'
 import { copyStore, newName, withPostgres } from '../postgres/scene.ts'
 import { accept, receiver, refuse } from './receiver.ts'

@@ -9,6 +9,7 @@ import { scratchDir } from '../../cli/command.ts'
 import { distinctText, flipBits, sortLog } from '../../faults/files.ts'
 import { runningNode } from '../../server/running.ts'
 import { ask, brief, HOUR_MS, SkippingClock } from './scene.ts'
+import { openVolume } from '../../support/volume.ts'
 
 // A follower gets every delete, or a 410.
 
@@ -147,7 +148,7 @@ test('after a running disk has lost writes, a consumer that starts over gets wha
   })
   const node = await runningNode({
     memory: undefined,
-    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+    store: { openVolume, open: (env, given) => LocalStore.open(engine, env, given) },
   })
   await node.state.set('a/1', 0)
   const stored = engine.held('a/1')!

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { scratchDir, SkerryCommand } from '../../cli/command.ts'
-import { ready, serverOn, started } from '../../features/postgres/nodes.ts'
+import { ready, serverOn } from '../../features/postgres/nodes.ts'
 import {
   copyStore,
   leaseMs,

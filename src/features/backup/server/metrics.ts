@@ -36,7 +36,6 @@ function recordedAge({ store, env }: NodeContext): () => Promise<number | undefi
   let reading: Promise<unknown> | undefined
   const read = async () => (lastMs = await lastBackupMs(store))
   return async () => {
-    if (store.backup === undefined) return undefined
     reading ??= Promise.allSettled([read()]).then(() => (reading = undefined))
     await new TimeBudget(env, READ_MS).within(READ_MS, reading)
     return lastMs && Math.max(0, Number(env.now() / NS_PER_MS) - lastMs)

@@ -4,7 +4,6 @@ import { messageOf } from '../../../core/errors.ts'
 import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { NodeContext } from '../../../server/feature.ts'
-import { invalid } from '../../../server/options/kinds.ts'
 import {
   type BackupEncryption,
   MANIFEST_FILE,
@@ -49,13 +48,7 @@ export class BackupSeries {
 
   /** @throws SKERRY_OPTION_INVALID */
   static async open(context: NodeContext, options: BackupOptions): Promise<BackupSeries> {
-    const { dir, encryptTo } = options
-    if (context.store.backup === undefined)
-      invalid(
-        'backup',
-        dir,
-        'this store has no backups; take them in its own system, such as Redis',
-      )
+    const { encryptTo } = options
     if (encryptTo === undefined) return new BackupSeries(context, options)
     const { encryptionTo } = await import('../../../server/backup/age.ts')
     return new BackupSeries(context, options, encryptionTo([encryptTo].flat(), 'backup.encryptTo'))

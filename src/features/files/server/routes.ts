@@ -13,7 +13,6 @@ import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import type { Operation } from '../../../server/operation.ts'
 import type { State } from '../../../state/state.ts'
 import type { Allowance } from '../../../state/quota.ts'
-import type { Attachments } from '../attachments.ts'
 import type { Files } from '../files.ts'
 import { assertMayUpload, bearerOf, referenceAt } from './access.ts'
 import { chargedPiece, chargedWhole, type Pieces } from './quota.ts'
@@ -40,20 +39,11 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/**
- * @param files throws if file storage is off
- * @param attachments undefined if it is off
- */
-export function fileRoutes(
-  app: FastifyInstance,
-  state: State,
-  files: () => Files,
-  attachments: Attachments | undefined,
-): void {
+export function fileRoutes(app: FastifyInstance, state: State, files: Files): void {
   const isAwaited = async ({ principal }: FastifyRequest, query: URLSearchParams) => {
     const file = query.get('file') ?? ''
     if (!principal.authenticated || query.has('path') || !FILE_HASH.test(file)) return false
-    return attachments?.isAwaitedFrom(bearerOf(principal), file)
+    return files.parts.attachments.isAwaitedFrom(bearerOf(principal), file)
   }
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request, payload, done) => done(null, payload))
@@ -65,11 +55,11 @@ export function fileRoutes(
       try {
         const query = targetQuery(request.raw.url!)
         // The waivers of a quota are in one server's memory, and a reader's device takes a 403 as final.
-        if (await isAwaited(request, query)) return await upload(request, query, files(), undefined)
+        if (await isAwaited(request, query)) return await upload(request, query, files, undefined)
         assertMayUpload(state, request.principal, query.getAll('path'))
         const allowance = state.parts.quota?.allowanceOf(request.principal)
         const isFree = allowance?.isWaived(query.get('file') ?? '')
-        return await upload(request, query, files(), isFree ? undefined : allowance)
+        return await upload(request, query, files, isFree ? undefined : allowance)
       } finally {
         // Discard the rest of a refused body, since many clients read no answer before they have sent it.
         ;(request.body as Readable | undefined)?.resume()
@@ -78,11 +68,7 @@ export function fileRoutes(
   )
   const access = (request: FastifyRequest) => unlessConditional(request, 'read', pathOf(request))
   app.get(`${FILES_ROUTE}/*`, { config: { access } }, async (request, reply) => {
-    const [path, query, { volume }] = [
-      pathOf(request),
-      targetQuery(request.raw.url!),
-      files().parts,
-    ]
+    const [path, query, { volume }] = [pathOf(request), targetQuery(request.raw.url!), files.parts]
     const waitMs = Math.min(WAIT_MS, countOf('waitMs', query.get('waitMs') ?? `${WAIT_MS}`))
     const reference = await referenceAt(
       state,
@@ -91,7 +77,7 @@ export function fileRoutes(
       request.principal,
     )
     if (reference === undefined) throw skerryError('FILE_UNKNOWN', path)
-    const size = await files().fetch(path, reference.$file, waitMs)
+    const size = await files.fetch(path, reference.$file, waitMs)
     if (size !== undefined) {
       // Loaded on demand, since the table of media types is large.
       const { send } = await import('./download.ts')
@@ -99,9 +85,9 @@ export function fileRoutes(
     }
     void reply.headers({
       'retry-after': 1,
-      [OFFSET_HEADER]: files().arrived(path, reference.$file),
+      [OFFSET_HEADER]: files.arrived(path, reference.$file),
     })
-    throw await files().absence(path, reference.$file)
+    throw await files.absence(path, reference.$file)
   })
 }
 

@@ -97,10 +97,9 @@ export class RemovedEntries {
   async restore(path: string): Promise<Entry> {
     const data = (await this.#copyAt(path))?.data
     if (data === undefined) throw skerryError('NOT_FOUND', path)
-    const [written] = await this.#store.write(
-      [{ path, relayed: true, decide: (shown) => (shown === undefined ? data : undefined) }],
-      data?.length ?? 0,
-    )
+    const [written] = await this.#store.write([
+      { path, relayed: true, decide: (shown) => (shown === undefined ? data : undefined) },
+    ])
     this.#forget(path)
     await this.#store.saveNotes([{ name: RECORD.pivotRemoved + path }])
     return written!.entry!

@@ -111,7 +111,7 @@ function writeRoutes(app: FastifyInstance, { pivot, gate, quota }: PivotRoutesOp
       admit: gate.admission(request),
       by: writerIn(request),
     }
-    const length = await pivot.lengthOf(path)
+    const length = pivot.lengthOf(path)
     const post = () => withRoom(request, length, () => pivot.post(path, body, posting))
     const { deleted, hidden } = await charged(request, () => costOf([{ path, data: body }]), post)
     // Go nodes read only the status. Skerry nodes learn from the body why their version is not listed.
@@ -131,7 +131,7 @@ function writeRoutes(app: FastifyInstance, { pivot, gate, quota }: PivotRoutesOp
       if (isGlob(path))
         await pivot.deleteAll(path, time, { originator, allow, by: writerIn(request) })
       else {
-        await withRoom(request, await pivot.lengthOf(path), () =>
+        await withRoom(request, pivot.lengthOf(path), () =>
           pivot.delete(path, time, originator, callerOf(request)),
         )
       }

@@ -20,7 +20,6 @@ export function postgresStore(url: string, options: PostgresStoreOptions = {}): 
   const settings = resolveSettings(url, options)
   return {
     directory: settings.data,
-    keepsHistory: true,
     openVolume: async () => (await import('../store/volume.ts')).openVolume(settings),
     async open(env, node) {
       // Load these late, since the command line reads the options of all features.

@@ -9,7 +9,7 @@ const READS_STORE = /^\/(readyz|_skerry\/(?!status|batch|cluster|events))/
 /** Reports the risky settings of the database, and lets the routes for operators see the commits of other servers. */
 export function postgresFeature({ store, options }: NodeContext): BuiltInFeature {
   const { disk } = store
-  if (disk?.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
+  if (disk.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
   if (options.events !== undefined) assertOnlyServer(store)
   for (const risk of disk.risks!)
     warnOperator(options.logger, { risk }, `check the settings of PostgreSQL: ${risk}`)

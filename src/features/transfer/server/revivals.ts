@@ -11,7 +11,7 @@ export async function possibleRevivals(
 ): Promise<Entry[]> {
   const horizons = new Patterns<{ pattern: string; stamp: bigint }>()
   // Purges are dated only for shared paths, and only once the node has a peer.
-  const undated = store.purgedSeq ? (store.lastStampAtStart ?? 0n) : 0n
+  const undated = store.purgedSeq ? store.lastStampAtStart : 0n
   for (const { key, stamp, seq } of store.horizons())
     horizons.add({ pattern: key, stamp: stamp === 0n && seq > 0 ? undated : stamp })
   const found: Entry[] = []
@@ -27,5 +27,5 @@ export async function possibleRevivals(
 
 /** False for an entry that was written after the store last ran, as on another data directory of the same node. */
 export function predatesStart(entry: Entry, store: Store): boolean {
-  return timestampOf(entry) <= (store.lastStampAtStart ?? store.time())
+  return timestampOf(entry) <= store.lastStampAtStart
 }

@@ -60,7 +60,7 @@ export class Lists {
     this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
     // A store that is out of reach is reported by the status, and the next poll tries again.
     this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
-      if (store.available !== false) await this.#poll().catch(this.failed)
+      if (store.available) await this.#poll().catch(this.failed)
     })
     this.fileChanged()
   }

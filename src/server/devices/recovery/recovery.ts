@@ -84,7 +84,7 @@ export class DeviceRecovery {
     this.#isAlone = isAlone
     let isFirst = true
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
-      if (store.available === false) return
+      if (!store.available) return
       try {
         if (!this.#hasStarts) await starts.load()
         this.#hasStarts = true

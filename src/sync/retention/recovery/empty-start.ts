@@ -46,7 +46,7 @@ export class EmptyStart implements SyncExtension {
   /** Checks whether a peer that saw this node with an earlier data directory reveals an empty start. */
   async #check({ nodeId: peer, features }: Hello): Promise<void> {
     const { store, emit } = this.#context
-    if (this.#hasLeader || !store.durable || store.beganEmpty === false) return
+    if (this.#hasLeader || !store.durable || !store.beganEmpty) return
     // A node that is back on its own disk has met the follower before.
     if (!features?.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return
     if (this.#saved !== undefined) return

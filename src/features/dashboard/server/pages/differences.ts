@@ -100,11 +100,11 @@ function lacks(
 }
 
 async function versionsOf(
-  { state, store }: PagesSource,
+  { state }: PagesSource,
   path: string,
   principal: Principal,
 ): Promise<readonly PathVersion[]> {
-  return store.history === undefined ? [] : (await state.history(path, {}, principal)).versions
+  return (await state.history(path, {}, principal)).versions
 }
 
 /** Finds the version that an entry had when a peer disconnected. Returns undefined if the history no longer has it. */
