@@ -23,7 +23,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} takes no writes, since its disk or its Redis is full, fails or hangs, or its database is locked.'
+          summary: '{{ $labels.instance }} takes no writes, since its disk is full, fails or hangs, or its database is locked.'
           description: skerry status names the cause. If the disk is full, make room for at least 30 MB, and leave the node running. See docs/operate/runbook.md.
 
       - alert: SkerryDataDamaged
@@ -39,7 +39,7 @@ groups:
         for: 0m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} has lost acknowledged writes, on its disk or in Redis.'
+          summary: '{{ $labels.instance }} has lost acknowledged writes, on its disk or in PostgreSQL.'
           description: Peers send back what they have. Take the rest from a backup, then restart the node.
 
       - alert: SkerrySpaceLow
@@ -51,7 +51,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.instance }} has only {{ $value | humanize }}B left for its data.'
-          description: Make room on its disk, or raise maxmemory of its Redis.
+          description: Make room on its disk.
 
       - alert: SkerryPeerAway
         expr: max by (peer, from) (skerry_peer_away_seconds) >= 300
@@ -126,7 +126,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'No server runs the links of {{ $labels.node }}.'
-          description: Nobody watches its fleet. Check its servers, and their PostgreSQL or Redis.
+          description: Nobody watches its fleet. Check its servers, and their PostgreSQL.
 
       # Findings without a rule of their own, and those of nodes that Prometheus may not reach.
       - alert: SkerryNeedsAttention

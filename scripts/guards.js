@@ -147,8 +147,13 @@ export const GUARDS = {
     files: [
       'src/features/backup/server/{rotation,unfinished-backups}.ts',
       'src/server/backup/users.ts',
+      'src/cli/admin/redis/{move,source}.ts',
     ],
-    tests: ['test/cli/{rotation,encrypted-backup}.test.ts', 'test/features/backup/users.test.ts'],
+    tests: [
+      'test/cli/{rotation,encrypted-backup}.test.ts',
+      'test/features/backup/users.test.ts',
+      'test/cli/redis/move.test.ts',
+    ],
   },
   encryption: {
     files: [

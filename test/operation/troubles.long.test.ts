@@ -1,15 +1,12 @@
-import { Redis } from 'ioredis'
 import { randomBytes } from 'node:crypto'
 import { statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test, type TestContext } from 'vitest'
+import { expect, test, type TestContext } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
-import { redisStore } from '../../src/redis.ts'
 import { run, scratchDir } from '../cli/command.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { freePort } from '../support/free-port.ts'
 import { whyMissing } from '../support/packages.ts'
-import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
 import { STEP_S, WatchedFleet } from './fleet.ts'
 import { Line } from './line.ts'
 
@@ -62,26 +59,6 @@ async function onSmallDisk(fleet: WatchedFleet, context: TestContext, leftBytes:
   const { bavail, bsize } = statfsSync(disk)
   writeFileSync(join(disk, 'other'), Buffer.alloc(bavail * bsize - leftBytes))
   return office
-}
-
-/** A node whose Redis meets a fault, once its status shows that. */
-async function onRedis(
-  fleet: WatchedFleet,
-  context: TestContext,
-  fault: (admin: Redis, redis: RedisServer) => Promise<unknown>,
-): Promise<Server[]> {
-  const why = whyNoRedis()
-  if (why) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const office = await fleet.start('office', {
-    store: redisStore(redis.url, { timeoutMs: 30_000 }),
-  })
-  await office.state.set('prices/tea', 1)
-  const admin = new Redis(redis.url, { lazyConnect: true })
-  await fault(admin, redis).finally(() => admin.disconnect())
-  await expect.poll(() => office.status().lostWrites ?? !office.status().ready).toBeTruthy()
-  return [office]
 }
 
 const TROUBLES: readonly Trouble[] = [
@@ -178,21 +155,6 @@ const TROUBLES: readonly Trouble[] = [
       return [office]
     },
   },
-  {
-    ...{ name: 'Redis is full', minutes: 2, alert: 'SkerryDiskRefusesWrites' },
-    finding: /office has a Redis that is out of memory/,
-    cause: (...scene) => onRedis(...scene, (admin) => admin.config('SET', 'maxmemory', '1')),
-  },
-  {
-    ...{ name: 'Redis is empty', minutes: 1, alert: 'SkerryWritesLost' },
-    finding: /office has lost acknowledged writes: Redis was emptied/,
-    cause: (...scene) => onRedis(...scene, (admin) => admin.flushall()),
-  },
-  {
-    ...{ name: 'Redis is gone', minutes: 2, alert: 'SkerryNotReady' },
-    finding: /office runs, but is not ready/,
-    cause: (...scene) => onRedis(...scene, (_, redis) => redis.kill()),
-  },
 ]
 
 const whyNoPrometheus = whyMissing('prometheus')
@@ -220,6 +182,8 @@ test.for([
   [{ 'skerry_findings{kind="space-low",peer="shop",from="shop"}': 1 }, ['SkerryNeedsAttention']],
   [{ 'skerry_findings{kind="no-rights",peer="shop",from="shop"}': 2 }, ['SkerryNoRights']],
   [{ 'skerry_findings{kind="standby"}': 1, 'skerry_links_running{node="a"}': 1 }, []],
+  [{ skerry_lost_writes: 1 }, ['SkerryWritesLost']],
+  [{ skerry_ready: 0 }, ['SkerryNotReady']],
   [{ 'skerry_links_running{node="a"}': 0 }, ['SkerryLinksNotRunning']],
 ] as const)('the metrics %j of an office raise %j', ([values, alerts], context) => {
   if (whyNoPrometheus) context.skip(whyNoPrometheus)

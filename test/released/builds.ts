@@ -6,7 +6,6 @@ import type * as client from '../../src/client.ts'
 import type * as cluster from '../../src/cluster.ts'
 import type * as skerry from '../../src/index.ts'
 import type * as postgres from '../../src/postgres.ts'
-import type * as redis from '../../src/redis.ts'
 
 /** The commits that call themselves 0.1.0. They know neither queries nor counts. */
 export const FIRST_RELEASES = ['2a2224f', '7deacef'] as const
@@ -52,11 +51,6 @@ export async function releasedClient(commit: LaterRelease = 'af1b43ed') {
 /** Loads `skerry/account` of 0.8.0. */
 export async function releasedAccount() {
   return (await import(`${folder}/account-abd2df5e.mjs`)) as typeof account
-}
-
-/** Loads `skerry/redis` of an earlier release. */
-export async function releasedRedis(commit: (typeof RELEASES)[number]) {
-  return (await import(`${folder}/redis-${commit}.mjs`)) as typeof redis
 }
 
 /** Loads `skerry/postgres` of 0.2.0, the first release that has it, or of one from 0.4.0 on. */

@@ -87,7 +87,6 @@ export class ClientStarts {
   }
 }
 
-
 function readStart(start: unknown): Start {
   const [id, spans] = readTuple(start, 'start')
   return [readText(id, 'id'), readSpans(spans)]
