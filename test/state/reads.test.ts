@@ -237,13 +237,12 @@ test('a version lists its times, its author and the last change of each field', 
   expect((await values.history('a')).versions[0]).toMatchObject({ deleted: true, data: null })
 })
 
-test('a read is answered at once, unless the store is remote, and filtered either way', async () => {
+test('a read is answered at once, unless the store must catch up, and filtered either way', async () => {
   const { state, store, fill } = await scene({ filters: { 'a/*': { read: () => ({ data: 7 }) } } })
   await fill(1)
   expect(state.read('a/0')).toMatchObject({ data: '7' })
   expect(await state.listInPieces('a/*', { limit: 1 })).toMatchObject([{ data: '7' }])
-  vi.spyOn(store, 'read').mockResolvedValue(store.readNow('a/0'))
-  Object.defineProperty(store, 'readNow', { value: undefined })
+  Object.assign(store, { catchUp: () => Promise.resolve() })
   await expect(state.read('a/0')).resolves.toMatchObject({ data: '7' })
 })
 

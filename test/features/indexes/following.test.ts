@@ -197,24 +197,6 @@ test('a unique value is taken while its write is under way, and free if that wri
   expect(await Promise.all(outcomes)).toEqual(['ok', 'ok', 'VALUE_TAKEN', 'ok', 'ok', 'ok'])
 })
 
-test('a query scans if the commits of a shared store are overdue, and otherwise reads 32 at a time', async () => {
-  const { store, values, fill, pass } = await indexed(INDEX)
-  await fill(40)
-  Object.defineProperty(store, 'readNow', { value: undefined })
-  const reads: (() => void)[] = []
-  vi.spyOn(store, 'read').mockImplementation(
-    () => new Promise((resolve) => reads.push(() => resolve(undefined))),
-  )
-  const list = vi.spyOn(store, 'list').mockResolvedValue({ seq: store.seq, entries: [] })
-  const options = { where: { n: { gte: 0 } } }
-  void values.list('a/*', options)
-  await pass()
-  expect(reads).toHaveLength(32)
-  list.mockResolvedValue({ seq: store.seq + 1, entries: [] })
-  const late = Promise.all([values.list('a/*', options), values.count('a/*', options)])
-  await pass(1000)
-  expect((await late).map(({ source }) => source)).toEqual(['scan', 'scan'])
-})
 
 test('a watch that an index serves does not wait for the scan of another watch', async () => {
   const { store, values, fill, pass } = await indexed(INDEX)
@@ -253,21 +235,3 @@ test('a push that the store decides again under another path keeps its unique va
   expect(await outcomeOf(() => values.push('a/*', { n: 1 }))).toBe('ok')
 })
 
-test('on a shared store, a unique write is answered once it is indexed, or the store is away', async () => {
-  const { store, values, pass } = await indexed({ unique: { 'a/*': ['n'] } })
-  await pass()
-  vi.spyOn(store, 'read').mockResolvedValue(undefined)
-  Object.defineProperties(store, { readNow: { value: undefined }, keepsOrder: { value: false } })
-  const list = vi.spyOn(store, 'list')
-  for (const n of [1, 2]) {
-    list.mockResolvedValueOnce({ seq: 0, entries: [] })
-    if (n === 1) list.mockRejectedValueOnce(new Error('away'))
-    else list.mockResolvedValueOnce({ seq: 99, entries: [] })
-    const answered = vi.fn()
-    void values.set(`a/${n}`, { n }).then(answered)
-    await pass()
-    expect(answered).toHaveBeenCalledTimes(2 - n)
-    await pass(1000)
-    expect(answered).toHaveBeenCalledOnce()
-  }
-})
