@@ -62,13 +62,13 @@ interface RestoreOptions {
   readonly tokenFile?: string
 }
 
-/** Restores as {@link restoreBackup} does, and also reports whether other nodes may follow the restored one. */
+/** Restores as {@link restoreBackup} does, and also reports whether the backup has accounts. */
 export async function restoreNode(
   dir: string,
   data: string,
   progress: BackupProgress,
   { identity, tokenFile }: RestoreOptions = {},
-): Promise<{ manifest: AnyManifest; hasFollowers: boolean; hasAccounts: boolean }> {
+): Promise<{ manifest: AnyManifest; hasAccounts: boolean }> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
   const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
@@ -124,7 +124,7 @@ async function restoreRecords(
   manifest: AnyManifest,
   building: string,
   progress: BackupProgress,
-): Promise<{ hasFollowers: boolean; hasAccounts: boolean }> {
+): Promise<{ hasAccounts: boolean }> {
   const engines = new Map<string, StoreEngine>()
   let records = 0
   try {
@@ -147,7 +147,7 @@ async function restoreRecords(
     if (store.beganEmpty && !manifest.beforeEmptyStart)
       await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
     const isWhole = gapsIn(manifest).records === 0
-    const { hasFollowers } = await new Restores(store).record(engines.get(STORE)!, isWhole, () =>
+    await new Restores(store).record(engines.get(STORE)!, isWhole, () =>
       markRestored(store, Date.parse(manifest.taken)),
     )
     await markUnseen(store)
@@ -157,7 +157,7 @@ async function restoreRecords(
     await store.close()
     if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))
       throw skerryError('BACKUP_INVALID', `its records don't match ${MANIFEST_FILE}`)
-    return { hasFollowers, hasAccounts }
+    return { hasAccounts }
   } finally {
     for (const engine of engines.values()) await engine.close()
   }

@@ -43,8 +43,8 @@ export const KIND = {
   gonePath: 'y',
 } as const
 
-/** The key prefixes of secondary indexes, for engines that don't build their own. `index-keys.ts` has their layout. */
-export const INDEX_KIND = { hash: 'h', creation: 'i', deferred: 'a', tombstone: 't' } as const
+/** The key prefixes of the indexes of the engine in memory. */
+const INDEX_KIND = { creation: 'i', deferred: 'a' } as const
 
 /**
  * The format of a store's records. Stores with a higher one are refused. Formats 1 to 3 used LevelDB, and 4 had no
@@ -106,7 +106,7 @@ export function creationRange(
   return { from: `${prefix}${timestampKey(from)}`, to: `${prefix}${end}`, reverse }
 }
 
-export const TIMESTAMP_DIGITS = 16
+const TIMESTAMP_DIGITS = 16
 
 function creationPrefix(path: string, segment: number): string {
   return INDEX_KIND.creation + depthKey(depthOf(path)) + escapePath(path.slice(0, segment))

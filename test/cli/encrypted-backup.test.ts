@@ -56,7 +56,6 @@ test('a bad recipient or a stream that ends early leaves no file', async () => {
     expect(stderr).toContain('use a public key')
     expect(stderr).not.toContain('SECRET')
   }
-  expect((await backUp([key.recipient], dir, '--for', '0.1.0')).stderr).toContain('leave out')
   await node.close()
   async function* cut() {
     for await (const piece of restingBackup(data)) {

@@ -109,7 +109,6 @@ test('none is removed for a backup of a stopped node that has lost records, or o
   const { name } = await backUp(node, parent, '1')
   await node.close()
   const command = ['backup', parent, '--keep', '1', '--data', data]
-  expect((await run([...command, '--for', '0.1.0'])).stderr).toContain('leave out --keep')
   const database = openDatabase(`${data}/data.sqlite`)
   database.exec("INSERT INTO losses VALUES ('the database has gaps', 1)")
   database.close()

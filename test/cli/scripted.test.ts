@@ -25,8 +25,7 @@ test.each([
   ['rollout a --try 1 --on shop --cancel', 'without --cancel'],
   ['rollout --cancel', 'name the setting'],
   ['import a --into a/* --key a', "can't be used with --into"],
-  ['backup a --for 0.1.0', 'needs --data'],
-  ['backup a --for 0.0.9 --data a', 'the only one'],
+  ['backup a --for 0.1.0', 'take that backup with 0.8.0'],
   ['cluster owner a --count 0', 'whole number'],
   ['new till test', 'not empty'],
 ])('skerry %s is refused before anything is asked', async (command, why) => {

@@ -251,7 +251,7 @@ export class Courier {
 
   #postpone(job: Job, error: unknown): void {
     if (this.#isClosed) return
-    // Earlier releases refuse the question, and so does a peer that may not pass the file on.
+    // A peer that may not pass the file on refuses the question.
     if (job.answered) return this.#end(job)
     this.#context.failed(error)
     job.refusal = error instanceof SkerryError ? error.code : 'SKERRY_FILE_FAILED'

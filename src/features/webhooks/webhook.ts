@@ -272,7 +272,7 @@ export class Webhook {
     this.#unsaved = undefined
   }
 
-  /** The server that runs the links may be an older release, or lack this webhook. It would report nothing. */
+  /** The server that runs the links may lack this webhook. It would report nothing. */
   async #watchSender(signal: AbortSignal): Promise<void> {
     const before = await this.#load()
     const oldest = await this.#firstPending(signal)

@@ -100,7 +100,7 @@ test('--now needs a schedule, and takes no directory or flag for one', async () 
   const { url } = await runningNode()
   expect(await now(url)).toMatchObject(failure(1, 'set its option backup'))
   expect(await now(url, scratchDir())).toMatchObject(failure(2, 'the node chooses the folder'))
-  for (const flag of ['--keep', '--encrypt-to', '--data', '--for'])
+  for (const flag of ['--keep', '--encrypt-to', '--data'])
     expect(await now(url, flag, '1')).toMatchObject(failure(2, 'cannot be used with'))
   expect(await run(['backup', '--url', url])).toMatchObject(
     failure(2, "SKERRY_OPTION_INVALID: missing required argument 'dir'; see skerry backup --help"),

@@ -34,14 +34,13 @@ export class Restores {
    * @param isWhole false if the backup lacks damaged records
    * @param renew gives the store its new epoch
    */
-  async record<T>(engine: Pick<Engine, 'get'>, isWhole: boolean, renew: () => Promise<T>) {
+  async record(engine: Pick<Engine, 'get'>, isWhole: boolean, renew: () => Promise<void>) {
     const store = this.#store
     const [identity, { seq }] = [engine.get(IDENTITY_KEY)!, store]
-    const renewed = await renew()
+    await renew()
     await this.load()
     const rows = [[identity, seq, store.epoch, isWhole], ...this.#rows].slice(0, RESTORES_KEPT)
     await store.saveNotes([{ name: RECORD.restores, value: pack(rows) }])
-    return renewed
   }
 
   /** True if a backup had all changes up to this position, and none can have been lost since. */

@@ -14,7 +14,7 @@ import { DurableMap } from '../../protocol/records.ts'
 export async function markRestored(
   store: Store,
   takenMs: number,
-): Promise<{ hasFollowers: boolean }> {
+): Promise<void> {
   // A new epoch keeps peers from trusting their old positions in this store.
   await store.renewEpoch()
   const known = await KnownPeers.read(store)
@@ -27,7 +27,6 @@ export async function markRestored(
   await times.write(added.map(({ nodeId }) => [nodeId, BigInt(takenMs) * NS_PER_MS]))
   const lastLinks = new DurableMap(store, RECORD.linkedBeforeRestore, stamp)
   await lastLinks.write(known.counted.map(({ nodeId, since }) => [nodeId, since]))
-  return { hasFollowers: followers.some(({ forgotten }) => !forgotten) }
 }
 
 /** Reports the peers that have not linked since this node was restored. Only they can show what the backup lacks. */
