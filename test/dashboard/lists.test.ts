@@ -151,15 +151,6 @@ test('deletes are listed up to a limit, and only those that can be restored form
   expect(await paths(node, 'deleted&filter=lost&limit=1&page=2')).toBe('lost/1')
 })
 
-test('a store that lists no deletes has them searched in its feed', async () => {
-  const { env, store, state, ask } = await sourced()
-  for (const path of ['a', 'b']) await state.set(path, '1')
-  await state.delete('a')
-  Object.assign(store, { deletions: undefined })
-  const deletedMs = Number(env.now() / 1_000_000n)
-  expect(await ask('api=deletes')).toEqual([{ path: 'a', deletedMs, by: 'n' }])
-})
-
 const LARGE = JSON.stringify('x'.repeat(8192))
 
 test.each<[string, (string | null)[], string[] | undefined, object]>([

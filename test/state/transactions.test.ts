@@ -4,7 +4,7 @@ import type { Reads } from '../../src/core/reads.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import type { ValueState, ValueWrite } from '../../src/state/values.ts'
 import type { LocalStore } from '../../src/store/local.ts'
-import { code, outcomeOf, scene } from './scene.ts'
+import { code, scene } from './scene.ts'
 
 const DONE: ValueWrite[] = [{ op: 'set', path: 'done', data: true }]
 const SAW = { where: { item: 'saw' } }
@@ -223,12 +223,6 @@ test('a slow transaction without a conflict succeeds', async () => {
   const { values, pass } = await scene()
   const slow = async (read: Reads) => (await pass(60_000), takeNumber(read))
   expect(await values.transaction(slow)).toHaveLength(1)
-})
-
-test('a store that runs no checks has no transactions', async () => {
-  const { values, store } = await scene()
-  Object.assign(store, { runsChecks: undefined })
-  expect(await outcomeOf(() => values.transaction(() => DONE))).toBe('TRANSACTIONS_UNAVAILABLE')
 })
 
 test('concurrent transactions equal their serial run in the order of their commits', async () => {

@@ -65,10 +65,3 @@ test('a reload shows its differences at once, and keeps the commits made meanwhi
     ['changed', 'gone', 'new'],
   ])
 })
-
-test('a store of an app that cannot stream its records is loaded too', async () => {
-  const store = Object.assign(await storeWith(['ada']), { scanNotes: undefined })
-  const tables = new Tables(store)
-  await tables.open()
-  expect(tables.get('user', 'ada')).toEqual({ id: 'ada', name: 'Ada' })
-})

@@ -197,7 +197,6 @@ test('a unique value is taken while its write is under way, and free if that wri
   expect(await Promise.all(outcomes)).toEqual(['ok', 'ok', 'VALUE_TAKEN', 'ok', 'ok', 'ok'])
 })
 
-
 test('a watch that an index serves does not wait for the scan of another watch', async () => {
   const { store, values, fill, pass } = await indexed(INDEX)
   await fill(1)
@@ -234,4 +233,3 @@ test('a push that the store decides again under another path keeps its unique va
   })
   expect(await outcomeOf(() => values.push('a/*', { n: 1 }))).toBe('ok')
 })
-

@@ -11,10 +11,7 @@ import { DurableMap } from '../../protocol/records.ts'
  * Prepares a store that was just restored. Its node will report each peer as away until that one links, and check
  * whether its followers have evicted entries that are newer than the backup.
  */
-export async function markRestored(
-  store: Store,
-  takenMs: number,
-): Promise<void> {
+export async function markRestored(store: Store, takenMs: number): Promise<void> {
   // A new epoch keeps peers from trusting their old positions in this store.
   await store.renewEpoch()
   const known = await KnownPeers.read(store)
