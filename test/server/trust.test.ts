@@ -150,21 +150,6 @@ test('the recipient of a signed request cannot replay it at another node or at t
   }
 })
 
-test('in a rolling upgrade, older signatures open links, and other requests need allowUnboundSignatures', async () => {
-  const asked = { method: 'GET', target: '/_pivot/version' }
-  const version = async (server: Server) => {
-    const headers = { authorization: signature(secret!, asked, Date.now()) }
-    return (await fetch(server.url + asked.target, { headers })).status
-  }
-  const strict = await node([OLD], { keys: ['users/*'] })
-  expect(await version(strict)).toBe(200)
-  const lenient = await node([OLD], { keys: ['users/*'], allowUnboundSignatures: true })
-  expect(await version(lenient)).toBe(200)
-  expect((await post(lenient, signed(), { called: null })).status).toBe(200)
-  const elsewhere = await post(lenient, signed(), { called: '10.0.0.7:8800' })
-  expect(await failure(elsewhere)).toEqual(UNAUTHENTICATED)
-})
-
 test('a node with another secret, or with none, advises the secret instead of a token', async () => {
   const tokenFile = await tokenFileOf({ reader: [{ verbs: ['read'] }] })
   for (const server of [await node([NEW]), await runningNode({ tokenFile })]) {

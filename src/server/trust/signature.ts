@@ -39,7 +39,7 @@ const CALLED_FORM = /^(\S{1,300}) ([0-9a-f]{64})$/
 
 /**
  * Signs a request's destination address, so that the receiver can't replay the request to another node. The signature
- * is sent in a separate header, {@link CALLED_HEADER}, so that older nodes can ignore it.
+ * is sent in a separate header, {@link CALLED_HEADER}.
  */
 export function calledSignature(secret: Secret, authorization: string, address: string): string {
   return `${address} ${macOf(secret, ['called', authorization, address])}`
@@ -85,7 +85,7 @@ export class SignatureCheck {
 
   /**
    * Verifies the header that names a request's destination, and returns that address.
-   * @returns undefined if the header is missing, as in requests from older nodes
+   * @returns undefined if the header is missing
    * @throws SKERRY_UNAUTHENTICATED if the header's signature is invalid
    */
   calledIn(authorization: string, header: string | undefined): string | undefined {
