@@ -60,7 +60,7 @@ export function isPinHash(hash: string): boolean {
 /** Thirty-two zero bytes, to which no known password hashes. */
 const NO_KEY = 'A'.repeat(43)
 
-/** The hash of a user who has yet to set a password. Release 0.3.0 accepts it, and a check takes the usual time. */
+/** The hash of a user who has yet to set a password. A check against it takes the usual time. */
 export function unusableHash(cost = COST): string {
   const salt = randomBytes(SALT_BYTES).toString('base64').replaceAll('=', '')
   return `$scrypt$ln=${cost.ln},r=${BLOCK_SIZE},p=${cost.p}$${salt}$${NO_KEY}`

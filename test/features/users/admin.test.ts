@@ -135,7 +135,7 @@ test.each(['API', 'command'])(
     const { shop } = await shopOf(office, 'depot', options)
     expect((await trySignIn(shop, 'ada')).status).toBe(423)
     if (way === 'API') await api.call('POST', 'people/ada/unlock')
-    else await run(['person', 'unlock', 'ada', '--upgrade-file', '--token-file', path])
+    else await run(['person', 'unlock', 'ada', '--token-file', path])
     await api.delivered()
     expect([shop.status().people!.locked, await admitted(shop, ['ada'])]).toEqual([[], ['ada']])
   },

@@ -44,7 +44,7 @@ test("a new user with a former one's name has another id in tokens, permissions 
 test('a rename keeps the id and the session, and the old name gets a new id', async () => {
   const { office, path } = await officeWith({ people: [sam] })
   const token = await signedIn(office, 'sam')
-  await skerry(path, 'person change sam --name sammy --upgrade-file')
+  await skerry(path, 'person change sam --name sammy')
   await skerry(path, 'person change sammy --name samuel')
   expect(await hire(path)).toBe('sam-2')
   await expect.poll(() => office.status().people?.count).toBe(2)
