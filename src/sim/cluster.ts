@@ -174,7 +174,6 @@ export class Cluster {
         const altered = this.plan.sync?.(options) ?? options
         return build?.links(altered) ?? new Sync(altered)
       },
-      hasViews: build?.open === undefined,
       ...(open && { open }),
       ...(state && { state }),
     }
@@ -202,9 +201,7 @@ export class Cluster {
       ...(partsFrom !== undefined && { partsFrom }),
       onEvent: (event) => {
         if (event.type !== 'unlinked' || event.reason.code !== 'SKERRY_LINK_PROTOCOL') return
-        // Excuse earlier releases: a build before 0.2.0 can skip parts of a value that it sends twice.
-        if (this.plan.build?.(Number(event.peer.slice(1))) === undefined)
-          this.world.fail('protocol', `${event.peer}: ${event.reason.message}`)
+        this.world.fail('protocol', `${event.peer}: ${event.reason.message}`)
       },
     }
   }

@@ -86,11 +86,6 @@ class Season {
     return [this.#office, ...this.#shops, ...this.#backRooms]
   }
 
-  /** The machines that track single additions. The manual's promises on resets and retries don't cover the others. */
-  get #current(): SeasonMachine[] {
-    return this.#machines.filter(({ release }) => release === undefined)
-  }
-
   get #linked(): SeasonMachine[] {
     return this.#shops.filter(({ isCutOff }) => !isCutOff)
   }
@@ -154,13 +149,13 @@ class Season {
     if (random.chance(0.4)) {
       const colour = random.pick(COLOURS)
       const found = `{"${colour}":${(this.#expected[colour] = random.below(1000))}}`
-      this.#write(random.pick(this.#current), ({ state }) => state.patch(PATH, found))
+      this.#write(random.pick(this.#machines), ({ state }) => state.patch(PATH, found))
       await this.#until('writes', () => this.#unansweredWrites === 0)
       await this.#world.run(TRADE_MS)
     }
     sales.push(this.#sellOffline())
     for (const deliver of [...sales, this.#deliveries.at(-1)!, random.pick(this.#deliveries)])
-      this.#write(random.pick(this.#current), deliver)
+      this.#write(random.pick(this.#machines), deliver)
     for (const room of this.#backRooms)
       for (let sale = random.below(RUSH / 2); sale > 0; sale--) this.#add(room, -1)
   }
@@ -196,7 +191,7 @@ class Season {
     }
   }
 
-  /** Starts a shop from a flat copy, as an import does, or an upgrade from a release without counters. */
+  /** Starts a shop from a flat copy, as an import does. */
   async #import(shop: SeasonMachine): Promise<void> {
     const flat = flatCopy(this.#office.disk.shown(PATH)!)
     shop.stop()

@@ -102,10 +102,9 @@ async function decide(cluster: Cluster): Promise<void> {
 }
 
 /** Checks that tombstones outlast the purges. A run makes too few, and is too short, for any to be due. */
-async function checkRetained({ world, nodes, plan }: Cluster): Promise<void> {
+async function checkRetained({ world, nodes }: Cluster): Promise<void> {
   await world.run(2 * COLLECTION_LIMIT_MS)
-  // An earlier release, which brings its own store, may not know these options.
-  for (const node of nodes.filter((_, at) => plan.build?.(at)?.open === undefined)) {
+  for (const node of nodes) {
     const purged = node.status?.collection.collected
     if (purged) world.fail('collection', `${node.name} purged ${purged} tombstones too early`)
   }

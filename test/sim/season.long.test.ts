@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { seasonScenario } from '../../src/sim/season.ts'
-import { countingCode } from './releases.ts'
+import { releasedCode } from './releases.ts'
 import { failures, STORY_RUNS } from './seeds.ts'
 
 const SEASON = seasonScenario('season', { shops: 40 })
@@ -20,7 +20,7 @@ test(
   },
 )
 
-test('so it is if shops of af1b43ed are upgraded on the way', { timeout: 900_000 }, async () => {
-  const plan = { shops: 6, takesStock: true, release: await countingCode() }
+test('so it is if shops of 0.8.0 are upgraded on the way', { timeout: 900_000 }, async () => {
+  const plan = { shops: 6, takesStock: true, release: await releasedCode() }
   expect(await failures(seasonScenario('upgrades', plan), STORY_RUNS)).toEqual([])
 })
