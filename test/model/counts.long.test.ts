@@ -211,22 +211,36 @@ async function carry(from: Machine, to: Machine): Promise<void> {
   expect(await imported.json()).not.toHaveProperty('skipped')
 }
 
-async function open(old?: 'office' | 'south', commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed') {
+/** Starts a node of 0.8.0, since no later one links with a node that has merge metadata of format 4. */
+async function startRelay(shop: string, office: Machine): Promise<Machine> {
+  const relay = new Machine(`${shop}-relay`, (await releasedBuild('abd2df5e')).createServer)
+  await relay.start({ leader: office.server.url })
+  return relay
+}
+
+async function open(old?: 'office' | 'south', commit: 'af1b43ed' | 'abd2df5e' = 'af1b43ed') {
   const { createServer: released } = await releasedBuild(commit)
   const machines = ['office', 'north', 'south', 'back-room'].map(
     (id) => new Machine(id, id === old ? released : createServer),
   )
   const [office, north, south, backRoom] = machines as [Machine, Machine, Machine, Machine]
   await Promise.all([office.start(), backRoom.start()])
-  const restart = (options?: ServerOptions) =>
-    Promise.all([north.start({ peers: [backRoom.server.url], ...options }), south.start(options)])
+  const northLeader = old === 'office' ? await startRelay('north', office) : office
+  const southLeader = old === undefined ? office : await startRelay('south', office)
+  const restart = (isLinked: boolean) =>
+    Promise.all([
+      north.start({
+        peers: [backRoom.server.url],
+        ...(isLinked && { leader: northLeader.server.url }),
+      }),
+      south.start(isLinked ? { leader: southLeader.server.url } : {}),
+    ])
   const fleet = new Fleet(machines)
-  const link = (when: string) =>
-    restart({ leader: office.server.url }).then(() => fleet.agrees(when))
-  await restart({ leader: office.server.url })
+  const link = (when: string) => restart(true).then(() => fleet.agrees(when))
+  await restart(true)
   await fleet.write(office, 'set', { price: 1, left: 1000, sizes: { m: 1000 } })
   await fleet.agrees('at first')
-  return { office, south, backRoom, fleet, link, cut: () => restart() }
+  return { office, south, backRoom, fleet, link, cut: () => restart(false) }
 }
 
 const seeds = Array.from({ length: RUNS }, (_, run) => SEED + run)
@@ -263,7 +277,7 @@ test.each(seeds)(
 )
 
 test.each(
-  seeds.flatMap((seed) => (['af1b43ed', 'd35538e8'] as const).map((at) => [at, seed] as const)),
+  seeds.flatMap((seed) => (['af1b43ed', 'abd2df5e'] as const).map((at) => [at, seed] as const)),
 )(
   'additions add up through an office of %s, seed %i',
   { timeout: 300_000 },

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { redisStore } from '../../src/redis.ts'
-import { run, scratchDir } from '../cli/command.ts'
+import { run } from '../cli/command.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { freePort } from '../support/free-port.ts'
 import { whyMissing } from '../support/packages.ts'
@@ -86,7 +86,7 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
   const [redis, alerts, old] = await Promise.all([
     redisWithSentinels(),
     prometheus(ports),
-    releasedBuild(),
+    releasedBuild('abd2df5e'),
   ])
   const store = redisStore(redis.address)
   const office = await start(createServer, { id: 'office', port: ports.office, store })
@@ -100,7 +100,7 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
     say(`CHECK ${(await run(['status', '--check', '--url', office.url])).stdout}`)
   }
 
-  say('== The shop opens with 0.1.0, and is upgraded')
+  say('== The shop opens with 0.8.0, and is upgraded')
   let shop = await start(old.createServer, atShop)
   const closeTills = trade(Object.values(ports))
   await inStep(shop, office)
@@ -128,12 +128,9 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
   await inStep(office, shop)
   await look('SkerryLinkFlapping')
 
-  say('== The shop goes back to 0.1.0')
+  say('== The shop goes back to 0.8.0')
   await shop.close()
-  const [backup, data] = [join(scratchDir(), 'backup'), join(scratchDir(), 'data')]
-  expect((await run(['backup', backup, '--data', atShop.data, '--for', '0.1.0'])).code).toBe(0)
-  await old.restoreBackup(backup, data)
-  shop = await start(old.createServer, { ...atShop, data })
+  shop = await start(old.createServer, atShop)
   await inStep(shop, office)
 
   const acknowledged = await closeTills()

@@ -10,7 +10,7 @@ import { connected } from '../client/connected.ts'
 import { builtNode } from './built-node.ts'
 import { Gate } from '../features/pivot/interop/gate.ts'
 import { becomes } from './shown.ts'
-import { releasedBuild, RELEASES } from '../released/builds.ts'
+import { releasedBuild } from '../released/builds.ts'
 import { runningNode } from './running.ts'
 
 shareChromium()
@@ -71,24 +71,21 @@ test(
   },
 )
 
-test.each(RELEASES)(
-  'thin links stay in sync with %s, as its follower and as its leader',
-  async (commit) => {
-    const start = async (create: typeof createServer, options: ServerOptions) => {
-      const node = await create({ port: 0, memory: true, ...options })
-      onTestFinished(() => node.close())
-      await node.listen()
-      return node
-    }
-    const top = await start(createServer, THIN)
-    const old = await start((await releasedBuild(commit)).createServer, { leader: top.url })
-    const low = await start(createServer, { ...THIN, leader: old.url })
-    await fill(old, 'notes', 1)
-    for (const node of [top, low]) await becomes(() => countAt(node, 'notes/*'), 1)
-    await Promise.all([fill(top, 'sales', 40), fill(top, 'prices', 40), fill(low, 'stock', 40)])
-    for (const node of [top, old, low]) await becomes(() => countAt(node, '*/*'), 121)
-  },
-)
+test('thin links stay in sync with 0.8.0, as its follower and as its leader', async () => {
+  const start = async (create: typeof createServer, options: ServerOptions) => {
+    const node = await create({ port: 0, memory: true, ...options })
+    onTestFinished(() => node.close())
+    await node.listen()
+    return node
+  }
+  const top = await start(createServer, THIN)
+  const old = await start((await releasedBuild('abd2df5e')).createServer, { leader: top.url })
+  const low = await start(createServer, { ...THIN, leader: old.url })
+  await fill(old, 'notes', 1)
+  for (const node of [top, low]) await becomes(() => countAt(node, 'notes/*'), 1)
+  await Promise.all([fill(top, 'sales', 40), fill(top, 'prices', 40), fill(low, 'stock', 40)])
+  for (const node of [top, old, low]) await becomes(() => countAt(node, '*/*'), 121)
+})
 
 test.each([
   ['always', true],

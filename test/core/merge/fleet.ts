@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from 'vitest'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { Cutter } from '../../browser/cutter.ts'
-import { type RELEASES, releasedBuild } from '../../released/builds.ts'
+import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { bulky, PATH } from './shop.ts'
 
@@ -45,7 +45,7 @@ export async function after({ updated }: { updated: bigint }, node: Server): Pro
 
 /** Starts a node of an earlier release. */
 export async function released(
-  name: (typeof RELEASES)[number],
+  name: 'abd2df5e' | 'af1b43ed',
   options: ServerOptions,
 ): Promise<Server> {
   const release = await releasedBuild(name)

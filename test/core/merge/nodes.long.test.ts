@@ -8,7 +8,6 @@ import {
   writeBackup,
 } from '../../../src/index.ts'
 import { State } from '../../../src/state/state.ts'
-import { FIRST_RELEASES } from '../../released/builds.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { Loop, type LoopNode, loopNode, put } from '../../sync/loop.ts'
@@ -195,29 +194,25 @@ test('a patch by a node without merge erases no sale that it has not seen', asyn
   expect(conflicts).toEqual([])
 })
 
-test('nodes of earlier releases and a Go node get the merged data, and lose no addition', async () => {
+test('a node of 0.8.0 and a Go node get the merged data, and lose no addition', async () => {
   const office = await runningNode({ keys: merge, merge })
-  const old = await Promise.all(
-    FIRST_RELEASES.map((name) => released(name, { leader: office.url })),
-  )
+  const old = await released('abd2df5e', { leader: office.url })
   const { GoPeer } = await import('../../features/pivot/go-peer.ts')
   const go = await GoPeer.start({ keys: merge, leader: new URL(office.url).host })
   const { north, south, cutter } = await cutOff(office)
   await north.state.patch(PATH, { price: 25 })
   for (const shop of [north, south]) await shop.state.add(PATH, SALE)
   await office.state.add(PATH, { left: 10 })
-  await inStep([office, ...old], { ...LAMP, left: 11 })
+  await inStep([office, old], { ...LAMP, left: 11 })
   await go.synchronize()
   cutter.mend()
-  const all = [office, north, south, ...old]
+  const all = [office, north, south, old]
   await inStep(all, { price: 25, shelf: 'A1', left: 9 })
   expect(await go.read(PATH)).toBe('{"price":25,"shelf":"A1","left":9}')
-  for (const [at, node] of old.entries()) {
-    await node.state.set(PATH, { left: 50 + at })
-    await inStep(all, { left: 50 + at })
-    await Promise.all([north, south].map(({ state }) => state.add(PATH, SALE)))
-    await inStep(all, { left: 48 + at })
-  }
+  await old.state.set(PATH, { left: 50 })
+  await inStep(all, { left: 50 })
+  await Promise.all([north, south].map(({ state }) => state.add(PATH, SALE)))
+  await inStep(all, { left: 48 })
   const roots = await Promise.all(all.map(async ({ store }) => (await store.digest('**')).root()))
   expect(new Set(roots).size).toBe(1)
 })

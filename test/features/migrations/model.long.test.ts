@@ -15,8 +15,8 @@ test.each(seeds(2))(
   'a fleet keeps all edits through a migration, a restore and retirement, seed %i',
   async (seed) => {
     const [oldBuild, oldClient] = [
-      await releasedBuild('f2f22282'),
-      await releasedClient('f2f22282'),
+      await releasedBuild('abd2df5e'),
+      await releasedClient('abd2df5e'),
     ]
     const random = new Random(seed)
     const model = new Model(random, 1)
@@ -143,11 +143,8 @@ test.each(seeds(2))(
     for (const device of devices) await visit(device)
     await settled()
 
-    // Retirement is refused until all nodes are upgraded, and know that.
     sites[2]!.version = 1
     await deploy(1)
-    for (const { node } of sites)
-      await expect.poll(() => node!.status().fleet[0]!.routeToOutdated).toBeUndefined()
     await work()
     isRetired = true
     await deploy(1)

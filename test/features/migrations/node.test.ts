@@ -193,12 +193,12 @@ test('a client refuses invalid steps, and steps without offline mode', async () 
 test.each([
   ['this release', ['stops/*']],
   ['this release', []],
-  ['0.4.0', []],
+  ['0.8.0', []],
 ])(
   'a stale shop’s backfill brings only its new entries to %s, with leaderWins %j',
   async (release, leaderWins) => {
     const create =
-      release === '0.4.0' ? (await releasedBuild('f2f22282')).createServer : createServer
+      release === '0.8.0' ? (await releasedBuild('abd2df5e')).createServer : createServer
     const office = await create({ memory: true, port: 0, leaderWins })
     onTestFinished(() => office.close())
     await office.listen()

@@ -12,17 +12,21 @@ const migrations = { 'stops/*': RETIRED }
 const diskOf = (id: string) => ({ id, memory: false, data: scratchDir() })
 const routeAt = (node: Server) => expect.poll(() => node.status().fleet[0]!.routeToOutdated)
 
-async function outdatedNode(options: ServerOptions) {
-  const node = await (await releasedBuild('f2f22282')).createServer({ ...options, port: 0 })
+async function releasedNode(commit: 'abd2df5e' | 'af1b43ed', options: ServerOptions) {
+  const node = await (await releasedBuild(commit)).createServer({ ...options, port: 0 })
   onTestFinished(() => node.close())
   await node.listen()
   return node
 }
 
-test('no node retires a field until a 0.4.0 kiosk in any region is upgraded', async () => {
+/** Starts a node whose permissions take a retired field for a missing one. Only a relay links with it. */
+const outdatedNode = (options: ServerOptions) => releasedNode('af1b43ed', options)
+const relayNode = (options: ServerOptions) => releasedNode('abd2df5e', options)
+
+test('no node retires a field until an outdated kiosk in any region is upgraded', async () => {
   const [shopDisk, kioskDisk] = [diskOf('shop'), diskOf('kiosk')]
   const office = await runningNode({ id: 'office' })
-  const region = await runningNode({ id: 'region', leader: office.url })
+  const region = await relayNode({ id: 'region', memory: true, leader: office.url })
   const shopOptions = { ...shopDisk, leader: office.url }
   const kioskOptions = { ...kioskDisk, leader: region.url, pullKey: ['stops/*'] }
   const kiosk = await outdatedNode(kioskOptions)
@@ -44,9 +48,9 @@ test('no node retires a field until a 0.4.0 kiosk in any region is upgraded', as
   await expect.poll(() => stopAt(office)).toEqual({ status: 'delivered' })
 })
 
-test('a 0.4.0 node that joins after a retirement is a finding until it is forgotten', async () => {
+test('an outdated node that joined after a retirement is a finding until it is forgotten', async () => {
   const options = { ...diskOf('office'), migrations }
-  let office = await runningNode(options)
+  let office = await relayNode(options)
   await backfilled(office)
   const kiosk = await outdatedNode({ ...diskOf('kiosk'), leader: office.url })
   await routeAt(office).toEqual(['kiosk'])
@@ -59,19 +63,19 @@ test('a 0.4.0 node that joins after a retirement is a finding until it is forgot
 })
 
 test.each(['was forgotten', 'has no disk'])(
-  'a 0.4.0 node that %s counts again behind another peer',
+  'an outdated node that %s counts again behind another peer',
   async (how) => {
     const officeDisk = diskOf('office')
-    const office = await runningNode(officeDisk)
-    const region = await runningNode({ ...diskOf('region'), leader: office.url })
+    let office = await relayNode(officeDisk)
     const options = how === 'has no disk' ? { id: 'kiosk', memory: true } : diskOf('kiosk')
     const kiosk = await outdatedNode({ ...options, leader: office.url })
     await routeAt(office).toEqual(['kiosk'])
     await kiosk.close()
+    await office.close()
+    office = await runningNode(officeDisk)
+    const region = await relayNode({ ...diskOf('region'), leader: office.url })
     if (how === 'was forgotten')
-      await expect
-        .poll(() => run(['forget', 'kiosk', '--url', office.url]))
-        .toMatchObject({ code: 0 })
+      expect(await run(['forget', 'kiosk', '--url', office.url])).toMatchObject({ code: 0 })
     await routeAt(office).toBeUndefined()
 
     await outdatedNode({ ...options, leader: region.url })
@@ -81,9 +85,9 @@ test.each(['was forgotten', 'has no disk'])(
   },
 )
 
-test('a 0.4.0 node without a disk prevents a retirement for an hour after its link', async () => {
+test('an outdated node without a disk prevents a retirement for an hour after its link', async () => {
   const officeDisk = diskOf('office')
-  const office = await runningNode(officeDisk)
+  const office = await relayNode(officeDisk)
   await outdatedNode({ id: 'kiosk', memory: true, leader: office.url })
   await routeAt(office).toEqual(['kiosk'])
   await office.close()
@@ -92,11 +96,26 @@ test('a 0.4.0 node without a disk prevents a retirement for an hour after its li
   await backfilled(await runningNode({ ...officeDisk, migrations }, env))
 })
 
-test('a shop with limited permissions learns of a 0.4.0 node, but not its id', async () => {
+test('a shop with limited permissions learns of an outdated node, but not its id', async () => {
   const { office } = await officeWith({ tokens: [linkToken('north'), linkToken('south')] })
   const north = await runningNode((await followerOf(office, 'north')).options)
-  const south = await outdatedNode({ ...(await followerOf(office, 'south')).options, memory: true })
-  await routeAt(north).toEqual(['office', 'office'])
-  await south.close()
+  const south = await relayNode({
+    ...(await followerOf(office, 'south')).options,
+    memory: true,
+    peopleFromLeader: false,
+  })
+  const kiosk = await outdatedNode({ id: 'kiosk', memory: true, leader: south.url })
+  await routeAt(north).toEqual(['office', 'office', 'office'])
+  await kiosk.close()
   await routeAt(north).toBeUndefined()
+})
+
+test('a node behind a relay that reports no findings is not counted as well', async () => {
+  const office = await runningNode({ id: 'office' })
+  const region = await relayNode({ id: 'region', memory: true, leader: office.url })
+  await outdatedNode({ id: 'kiosk', memory: true, leader: region.url })
+  await expect.poll(() => office.status().fleet.map(({ id }) => id)).toContain('kiosk')
+  await expect
+    .poll(() => run(['status', '--check', '--url', office.url]))
+    .toMatchObject({ code: 1, stdout: expect.stringContaining('not known how kiosk is') as string })
 })

@@ -1,13 +1,10 @@
-import { expect, onTestFinished, test, type TestContext } from 'vitest'
+import { expect, test, type TestContext } from 'vitest'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { shareChromium } from '../../browser/chromium.ts'
 import { Visitor } from '../../dashboard/page.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { builtNode } from '../../server/built-node.ts'
-import { directory } from '../../server/directory.ts'
-import { runningNode } from '../../server/running.ts'
-import { passwordOf, account, signedIn, statusWith, tokenFileWith } from './fleet.ts'
-import { Device, HOUR_MS } from './renewal-scene.ts'
+import { passwordOf, account, statusWith, tokenFileWith } from './fleet.ts'
+import { HOUR_MS } from './renewal-scene.ts'
 
 shareChromium()
 
@@ -19,30 +16,6 @@ async function scene(id?: string) {
   const now = () => machineEnv.now() + BigInt(ahead.hours * HOUR_MS) * 1_000_000n
   return { tokenFile: path, ahead, env: { ...machineEnv, now } }
 }
-
-test('a client works with a node of 0.3.0, and renews its token once that is upgraded', async () => {
-  const { tokenFile, ahead, env } = await scene()
-  const options = { memory: false, data: await directory(), tokenFile, port: 0 }
-  const old = await (await releasedBuild('26987e77')).createServer(options)
-  onTestFinished(() => old.close())
-  await old.listen()
-  const token = await signedIn(old, 'ada')
-  const device = await Device.online(old.url, { token })
-  await device.wake()
-  expect([device.asked, device.saved, device.client.sync.state.lastError]).toEqual([
-    1,
-    [],
-    undefined,
-  ])
-  const port = Number(new URL(old.url).port)
-  await old.close()
-  ahead.hours = 7
-  const node = await runningNode({ ...options, port }, env)
-  await expect.poll(() => device.run(250).then(() => device.saved)).toHaveLength(1)
-  ahead.hours = 13
-  expect(await statusWith(node, token)).toBe(401)
-  expect(await statusWith(node, device.saved[0]!.token)).toBe(200)
-})
 
 /** A dashboard that has renewed its first token, after seven hours without input. */
 async function renewedDashboard(context: TestContext) {

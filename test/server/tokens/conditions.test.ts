@@ -1,12 +1,11 @@
 import { writeFile } from 'node:fs/promises'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { Holder, type Permission } from '../../../src/server/tokens/permissions.ts'
 import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { connected } from '../../client/connected.ts'
 import { names } from '../../core/query/shop.ts'
-import { releasedClient } from '../../released/builds.ts'
 import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 
@@ -358,12 +357,14 @@ test('a queued delete is overruled for a missing or hidden entry, and refused fo
   expect([node.store.seq, await state.history('visits/other')]).toEqual(before)
 })
 
-test("an older client's queued delete of a hidden entry stays refused", async () => {
+test('a queued delete of a hidden entry stays refused for a client that does not send ifExists', async () => {
   const { node } = await office([{ verbs: ['delete'], paths, where: { carer: '{sub}' } }])
-  const { connect } = await releasedClient('26987e77')
-  const options = { token: TOKEN, offline: true, directory: await directory(), WebSocket }
-  const phone = connect(node.url, options)
-  onTestFinished(async () => void (await phone.close()))
+  class WithoutIfExists extends WebSocket {
+    override send(text: string): void {
+      super.send(text.replace('"ifExists":true', '"ifExists":false'))
+    }
+  }
+  const phone = connected(node.url, { token: TOKEN, offline: true, WebSocket: WithoutIfExists })
   await phone.sync.caughtUp()
   await expect(phone.delete('visits/other')).rejects.toMatchObject({ status: 403 })
 })
