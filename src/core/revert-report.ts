@@ -23,29 +23,12 @@ export interface RevertedPath {
   readonly error?: string
 }
 
-/** A path as the route sends it. If `caveats` has a substitute, `exactCaveats` has the real ones. */
-export interface SentPath extends RevertedPath {
-  readonly exactCaveats?: RevertedPath['caveats']
-}
-
-/** Replaces the caveats that a caller of 0.4.0 would mistake for a success with one at which it fails. */
-export function toSentPath(path: RevertedPath): SentPath {
-  const known = path.caveats.filter((each) => each !== 'other-revert' && each !== 'several-nodes')
-  if (known.length === path.caveats.length) return path
-  const caveats = [...new Set([...known, 'no-earlier-version' as const])]
-  return { ...path, caveats, exactCaveats: path.caveats }
-}
-
-export function fromSentPath({ exactCaveats, ...path }: SentPath): RevertedPath {
-  return { ...path, caveats: exactCaveats ?? path.caveats }
-}
-
 export interface RevertPage {
   readonly paths: readonly RevertedPath[]
   /** The number of further paths, at which an earlier revert has left nothing to do. */
   readonly alreadyReverted: number
-  /** The number of further paths at which only a revert wrote in the period. A node of 0.4.0 omits it. */
-  readonly onlyReverts?: number
+  /** The number of further paths at which only a revert wrote in the period. */
+  readonly onlyReverts: number
   /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
   readonly evicted: readonly string[]
   readonly next?: string
@@ -72,6 +55,4 @@ export interface UnseenPeers {
   readonly unrecovered: readonly string[]
   /** The others that have not confirmed that they are in sync. */
   readonly unconfirmed: readonly string[]
-  /** The linked peers whose release does not record the writes that it lost. Omitted if there are none. */
-  readonly outdated?: readonly string[] | undefined
 }

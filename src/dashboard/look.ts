@@ -33,5 +33,5 @@ export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
 }
 
 export function useVerdict(status: Status | undefined): Verdict | undefined {
-  return useMemo(() => status && verdictOf(status, Date.now(), shortMoment), [status])
+  return useMemo(() => status && verdictOf(status, shortMoment), [status])
 }

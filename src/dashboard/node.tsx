@@ -30,7 +30,7 @@ export function ThisNode({ status }: { status: Status }) {
           ]}
         />
       </details>
-      {status.accessErrors?.map((error) => (
+      {status.accessErrors.map((error) => (
         <p class="failure" key={error}>
           Not read: {error}
         </p>

@@ -1,7 +1,7 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import { covers, EVERYTHING } from '../core/path.ts'
-import { RequestError, Session } from './session.ts'
+import { Session } from './session.ts'
 
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
@@ -39,15 +39,9 @@ export class CallerPermissions {
  * Loads the visitor's permissions.
  * @throws RequestError with status 401 if the token is missing or refused
  */
-export async function permissionsOf(session: Session): Promise<PermissionsAnswer | undefined> {
-  try {
-    // Uses a separate session, so that a refusal does not make the page ask for the permissions again.
-    return await new Session(session.token, () => undefined).json<PermissionsAnswer>('?api=rights')
-  } catch (error) {
-    // Older nodes don't have this page.
-    if (error instanceof RequestError && error.status === 400) return undefined
-    throw error
-  }
+export function permissionsOf(session: Session): Promise<PermissionsAnswer> {
+  // Uses a separate session, so that a refusal does not make the page ask for the permissions again.
+  return new Session(session.token, () => undefined).json<PermissionsAnswer>('?api=rights')
 }
 
 export const PermissionsContext = createContext(new CallerPermissions())

@@ -1,5 +1,4 @@
-// The fields of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
-// fields of later versions are optional.
+// The fields of GET /_skerry/status that the dashboard reads.
 
 import type { UnseenDevices } from '../core/devices.ts'
 import type { FleetStatus } from '../features/status/overview.ts'
@@ -23,8 +22,8 @@ export interface LinkStatus {
   readonly repairing?: { readonly key: string; readonly done: number; readonly total: number }
   readonly doubted: readonly string[]
   readonly clockOffsetMs?: number
-  readonly compressed?: boolean
-  readonly metered?: boolean
+  readonly compressed: boolean
+  readonly metered: boolean
   readonly bytesSent: number
   readonly bytesReceived: number
   readonly refused: {
@@ -49,7 +48,7 @@ export interface PeerStatus {
   readonly sinceMs: number
   readonly endedMs?: number
   readonly keys: readonly string[]
-  readonly lag?: readonly KeyLag[]
+  readonly lag: readonly KeyLag[]
 }
 
 export interface SyncStatus {
@@ -57,7 +56,7 @@ export interface SyncStatus {
   readonly links: readonly LinkStatus[]
   readonly waiting: readonly WaitingStatus[]
   readonly peers: readonly PeerStatus[]
-  readonly traffic?: readonly {
+  readonly traffic: readonly {
     readonly peer: string
     readonly today: readonly {
       readonly key: string
@@ -79,7 +78,7 @@ export interface SyncStatus {
   readonly collection: { readonly collected: number; readonly lastError?: string }
   readonly withheld: number
   readonly conflicts: number
-  readonly waitingCommits?: number
+  readonly waitingCommits: number
 }
 
 /** The node's status response. Optional features add their own fields to this interface. */
@@ -110,7 +109,7 @@ export interface Status extends FleetStatus {
   readonly webhookCount?: number
   readonly sockets: number
   readonly watched: number
-  readonly accessErrors?: readonly string[]
+  readonly accessErrors: readonly string[]
   readonly unshared?: readonly {
     readonly below: string
     readonly count: number

@@ -190,7 +190,7 @@ function Row({ known, link }: RowProps) {
       <td>
         <Keys keys={link?.keys ?? known?.keys ?? []} />
       </td>
-      <td>{known?.lag && <Lags lags={known.lag} />}</td>
+      <td>{known && <Lags lags={known.lag} />}</td>
       <td>{link && clockWords(link.clockOffsetMs)}</td>
       <td>{link && bytes(link.bytesSent)}</td>
       <td>{link && bytes(link.bytesReceived)}</td>

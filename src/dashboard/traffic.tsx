@@ -7,7 +7,7 @@ import { bytes } from './time.ts'
 
 const HEADS = ['Node and pattern', 'Sent today', 'Received today', 'Yesterday', '7 days', '31 days']
 
-export function Traffic({ traffic = [] }: { traffic: SyncStatus['traffic'] }) {
+export function Traffic({ traffic }: { traffic: SyncStatus['traffic'] }) {
   if (traffic.length === 0) return null
   return (
     <Panel title="Traffic">

@@ -2,7 +2,6 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { outcome, stored } from '../features/files/scene.ts'
-import { releasedBuild } from '../released/builds.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
 import { ALL_IS_WELL, Office } from './office.ts'
@@ -60,27 +59,6 @@ test('the remedy for lacks-evicted brings back the files, and keeps the writes s
   expect(await office.state.keys('notes/*')).toHaveLength(1)
   expect(await outcome(office.server, 'sales/shop/1', photo)).toBe('whole')
   expect(await outcome(office.server, 'sales/shop/3', late)).toBe('whole')
-})
-
-test('a shop warns of its evicted entries when the office goes back to 0.3.0', async () => {
-  const { office, shop, data, older } = await afterEviction()
-  await office.restore(older, {}, (await releasedBuild('26987e77')).createServer)
-  const warning = /does not protect the entries.*won't notice if it lacks/s
-  await office.saysSoon(warning)
-  await shop.close()
-  const withoutEvict = await office.shop('shop', { data })
-  await expect
-    .poll(async () => (await run(['status', '--url', withoutEvict.url])).stdout)
-    .toMatch(warning)
-})
-
-test('the office protects the evicted entries of a shop that goes back to 0.3.0', async () => {
-  const { office, shop, data } = await afterEviction()
-  await shop.close()
-  const old = await office.shop('shop', { data }, (await releasedBuild('26987e77')).createServer)
-  await old.state.set('sales/shop/2', 0)
-  await expect.poll(() => office.server.store.withheldCount).toBe(1)
-  expect(await office.state.get('sales/shop/2')).toMatchObject({ data: 2 })
 })
 
 test('the restore of a leader warns of followers on 0.3.0 without a terminal too', async () => {

@@ -147,7 +147,7 @@ test('a full disk is saved once there is room, and the restart of a peer is noti
 })
 
 test('samples count writes and keep the worst figures; of a node out of sight nothing is known', async () => {
-  const { state, seen, status, now, pass, start } = await office()
+  const { state, seen, status, pass, start } = await office()
   const depot = { id: 'depot', linked: false, missing: 9 }
   seen.peers = [{ id: 'shop', linked: true, clockOffsetMs: -70_000 }, depot]
   seen.others = [{ id: 'depot', version: '', madeMs: 0, peers: [{ id: 'van', linked: true }] }]
@@ -165,7 +165,7 @@ test('samples count writes and keep the worst figures; of a node out of sight no
     ['shop', 0, 0, null, -70],
     ['van', null, null, null, null],
   ])
-  expect(overviewOf(status(), now()).nodes[3]).toMatchObject({
+  expect(overviewOf(status()).nodes[3]).toMatchObject({
     id: 'van',
     missing: undefined,
     clockOffsetMs: undefined,

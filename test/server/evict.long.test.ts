@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { createServer, type Server, type ServerOptions, type SkerryError } from '../../src/index.ts'
 import { restoreBackup } from '../../src/assembly/restore.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
@@ -7,7 +7,6 @@ import { run } from '../cli/in-process.ts'
 import { tablet } from '../client/offline/tablet.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { freePort } from '../support/free-port.ts'
-import { releasedBuild } from '../released/builds.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
 
@@ -178,24 +177,12 @@ test('a replacement node fetches only the entries that it would not evict', asyn
   expect(shop.store.seq).toBe(1)
 })
 
-test.each([
-  ['keeps its data in memory only', () => runningNode({ id: 'office' })],
-  [
-    'runs a version before 0.4.0',
-    async () => {
-      const build = await releasedBuild('26987e77')
-      const node = await build.createServer({ id: 'office', port: 0, data: await directory() })
-      onTestFinished(() => node.close())
-      await node.listen()
-      return node
-    },
-  ],
-])('nothing is evicted if the leader %s', async (why, start) => {
-  const shop = await shopOf(await start(), EVICTING)
+test('nothing is evicted if the leader keeps its data in memory only', async () => {
+  const shop = await shopOf(await runningNode({ id: 'office' }), EVICTING)
   await shop.state.set('sales/1', 1)
   await expect
     .poll(() => findings(shop)[0]?.says)
-    .toBe(`evicts nothing of ${SALES}: office ${why}.`)
+    .toBe(`evicts nothing of ${SALES}: office keeps its data in memory only.`)
   expect(await sales(shop)).toEqual(['1'])
 })
 

@@ -1,13 +1,13 @@
 import { expect, test, vi } from 'vitest'
 import { LeaderAddresses } from '../../src/sync/leader/addresses.ts'
 import { refusalOf } from '../../src/sync/leader/refusal.ts'
-import type { Message } from '../../src/sync/protocol/messages.ts'
+import { FEATURES, type Message } from '../../src/sync/protocol/messages.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { alone, many } from './alone.ts'
 import type { HandPeer } from './hand.ts'
 import { loopNode } from './loop.ts'
 
-const FOLLOWER = { features: ['relocation'] }
+const FOLLOWER = { features: [...FEATURES, 'relocation'] }
 
 function answer(peer: HandPeer, refusal?: string): Message {
   return { kind: 'relocation-answer', stamp: peer.all('relocation').at(-1)!.stamp, refusal }
@@ -17,20 +17,13 @@ test('a leader announces its move to followers only, and the status lists those 
   const { node, linked, loop } = await alone()
   await (await linked({ nodeId: 'gone', ...FOLLOWER })).hangUp()
   await node.sync.forget('gone')
-  const peers = [
-    await linked(FOLLOWER),
-    await linked({ nodeId: 'equal', features: [] }),
-    await linked({ nodeId: 'old' }),
-  ]
+  const peers = [await linked(FOLLOWER), await linked({ nodeId: 'equal' })]
   await expect(node.sync.leadership.announce('new:1', 'a b')).rejects.toThrow(/node/)
   await node.sync.leadership.announce('new:1', 'next').then(() => loop.settled())
-  expect(peers.map((peer) => peer.all('relocation').length)).toEqual([1, 0, 0])
+  expect(peers.map((peer) => peer.all('relocation').length)).toEqual([1, 0])
   expect(node.sync.status().relocation).toEqual({
     ...{ url: 'new:1', node: 'next', sinceMs: Number(node.env.now() / 1_000_000n) },
-    nodes: [
-      { node: 'peer', state: 'unaware' },
-      { node: 'old', state: 'outdated' },
-    ],
+    nodes: [{ node: 'peer', state: 'unaware' }],
   })
 })
 

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import type { CommitAsked } from '../../src/core/commitment.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { EntryCarrier } from '../../src/sync/protocol/carrier.ts'
 import {
   type CommitGroup,
   Commits,
@@ -27,7 +26,7 @@ const small = {
   doubted: [],
   extensions: [],
   repairs: { open: new Set<string>() },
-  carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),
+  uploads: { isLarge: () => false, upload: () => undefined },
 }
 
 const ALL: CommitAsked = { level: 'ALL', timeoutMs: 1000 }

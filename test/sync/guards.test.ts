@@ -13,6 +13,7 @@ import { Sharing } from '../../src/sync/protocol/sharing.ts'
 import type { Transport } from '../../src/sync/protocol/transport.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { FEATURES } from '../../src/sync/protocol/messages.ts'
 import { alone, entry, many, RESUME } from './alone.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
 import { Loop, LoopChannel, loopNode, put } from './loop.ts'
@@ -24,7 +25,6 @@ describe('a link ends', () => {
       'first keys',
       16,
       (count) => ({
-        features: [],
         offer: { sends: ['users/*'], takes: ['users/*'], follows: [] },
         first: many(count, String),
       }),
@@ -187,7 +187,7 @@ describe('a node', () => {
 
   test('counts the withheld versions of a peer beyond one page, and lists 100 of them to that peer', async () => {
     const { node, linked, pass } = await alone()
-    const peer = await linked({ features: ['withheld'] })
+    const peer = await linked()
     const entries = many(1001, (n) => entry(`users/${n}`))
     await node.store.raiseHorizons([{ key: '**', stamp: 9n }])
     await node.store.merge(entries, {
@@ -198,17 +198,13 @@ describe('a node', () => {
     expect(peer.all('withheld')).toMatchObject([{ count: 1001, named: { length: 100 } }])
   })
 
-  test('sends a page of large changes in several frames, and no report to a peer without that feature', async () => {
-    const { loop, node, linked, pass } = await alone()
+  test('sends a page of large changes in several frames', async () => {
+    const { loop, node, linked } = await alone()
     const peer = await linked()
     const data = JSON.stringify('x'.repeat(100_000))
     await node.store.write(many(4, (n) => ({ path: `users/${n}`, decide: () => data })))
     await loop.settled()
     expect(peer.all('changes').map(({ entries }) => entries.length)).toEqual([3, 1])
-    await node.store.raiseHorizons([{ key: '**', stamp: 9n }])
-    await node.store.merge([entry('users/old')], { peer: 'peer', doubted: new Set(['users/old']) })
-    await pass(10_000)
-    expect([node.store.withheldCount, peer.all('withheld')]).toEqual([1, []])
   })
 
   test('shares each pattern with the leader of its branch only', async () => {
@@ -260,14 +256,14 @@ describe('a node', () => {
 
   test('ignores the answer to an earlier announcement', async () => {
     const { node, linked, told } = await alone()
-    const peer = await linked()
+    const peer = await linked({ features: [...FEATURES, 'relocation'] })
     await node.sync.leadership.withdraw()
     expect(await node.store.notes('relocation')).toEqual([])
     await node.sync.leadership.announce('new:1')
     await peer.say({ kind: 'relocation-answer', stamp: 1n, refusal: undefined })
     expect([told('relocation-known'), node.sync.status().relocation?.nodes]).toMatchObject([
       [],
-      [{ state: 'outdated' }],
+      [{ state: 'unaware' }],
     ])
   })
 })

@@ -26,7 +26,7 @@ test('an inquiry ends only once a write of one shop is at a shop of another regi
 
 test.each(['silent', 'gone', 'behind'])('a peer that is %s is not confirmed', async (how) => {
   const { loop, node, inStep, hold } = await alone({ about })
-  const peer = await inStep({ features: ['inquiries'] })
+  const peer = await inStep()
   const asked = node.sync.inquiries.askAll()
   await loop.settled()
   const { id } = peer.all('inquiry')[0]!
@@ -39,15 +39,8 @@ test.each(['silent', 'gone', 'behind'])('a peer that is %s is not confirmed', as
 test('a node that links while the others are asked is not confirmed', async () => {
   const { node, inStep } = await alone({ about })
   const unconfirmed = await node.sync.inquire()
-  await inStep({ features: ['inquiries'] })
+  await inStep()
   expect(unconfirmed()).toEqual(['peer'])
-})
-
-test('a peer of an older release is not asked, and can not be audited', async () => {
-  const { node, inStep } = await alone({ about })
-  const peer = await inStep()
-  expect([await node.sync.inquiries.askAll(), peer.all('inquiry')]).toEqual([[], []])
-  expect(await node.sync.audit('peer')).toEqual({ state: 'outdated', onlyHere: [] })
 })
 
 test('a metered link is asked once in ten minutes', async () => {

@@ -120,36 +120,6 @@ test('a damaged or missing large value closes the link and is not stored', async
   expect(await node.store.read('users/1')).toBe(undefined)
 })
 
-test('for a peer without transfers in parts, only entries larger than a frame wait, and the status lists them', async () => {
-  const loop = new Loop()
-  const node = await loopNode(loop, 'node', { partsFrom: 100 })
-  const peer = new HandPeer(loop, node)
-  await peer.shakeHands()
-  const heard = listening(loop)
-  const most = 15 * 1024 * 1024
-  await put(node, 'users/huge', 'x'.repeat(most))
-  await put(node, 'users/small', LARGE)
-  await peer.say({ kind: 'ack', upTo: node.store.seq, seq: 0, aside: [] })
-  expect(heard.flatMap(paths)).toEqual(['users/small'])
-  expect(peer.all('part')).toEqual([])
-  const [link] = node.sync.status().links
-  expect(link?.unacknowledged).toBe(0)
-  expect(link?.oversized).toEqual({
-    count: 1,
-    named: [{ path: 'users/huge', bytes: expect.any(Number) as number }],
-  })
-  const placed = (await node.store.placed('users/huge'))!
-  const place = await node.sync.reserve({ level: 'ALL', timeoutMs: 1000 })
-  const wait = place.wait(new Map([['users/huge', placed.seq]]))
-  node.env.advance(1000)
-  expect((await wait).missing).toEqual(['peer'])
-
-  await put(node, 'users/huge', 1)
-  await loop.settled()
-  expect(heard.flatMap(paths)).toEqual(['users/small', 'users/huge'])
-  expect(node.sync.status().links[0]?.oversized.count).toBe(0)
-})
-
 test('on a slow connection, each received byte keeps the link alive', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')

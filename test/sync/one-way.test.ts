@@ -3,7 +3,6 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Direction } from '../../src/sync/protocol/sharing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { hello, HandPeer } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
 const repairIntervalMs = 5000
@@ -168,15 +167,6 @@ test('a follower forwards pulled entries to its peers, and does not accept their
   await meetAgain(loop, office, shop, till)
   expect(await contents(office)).toEqual({ 'prices/1': '199', 'sales/1': '2' })
   expect(await contents(shop)).toEqual({ 'prices/1': '199', 'sales/1': '2' })
-})
-
-test('a node of an earlier release shares two-way patterns, but no one-way patterns', async () => {
-  const loop = new Loop()
-  const node = await loopNode(loop, 'node', { keys: ['users/*', 'logs/**'] })
-  const peer = new HandPeer(loop, node)
-  await peer.say({ ...hello, keys: ['**'] })
-  expect(peer.all('hello')[0]?.keys).toEqual(['users/*'])
-  expect(node.sync.status().links).toMatchObject([{ keys: ['users/*'], unshared: ['logs/**'] }])
 })
 
 test('a pattern that becomes two-way again converges with the next repair', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import type { Hello } from '../../src/sync/protocol/messages.ts'
+import { FEATURES, type Hello } from '../../src/sync/protocol/messages.ts'
 import { bothWays } from '../../src/sync/protocol/sharing.ts'
 import { Acknowledged } from '../../src/sync/stream/acknowledged.ts'
 import { Lanes } from '../../src/sync/stream/lanes.ts'
@@ -67,7 +67,7 @@ test('changes that a link does not share advance its position with the next ping
 })
 
 test('on a metered link, unshared changes advance the position every 12 minutes', async () => {
-  const { peer, write, hold } = await streaming({ features: ['metered'] })
+  const { peer, write, hold } = await streaming({ features: [...FEATURES, 'metered'] })
   await hold(10_000, peer).then(() => write(['other/1']))
   await hold(710_000, peer)
   expect(framesOf(peer)).toEqual([])
@@ -199,7 +199,7 @@ describe('changes under priority patterns', () => {
   /** Links a peer that takes one frame at a time, and has one on its way. */
   async function behind() {
     const first = ['users/x', 'users/y']
-    const scene = await streaming({ window: 1, features: [], offer: bothWays(['users/*']), first })
+    const scene = await streaming({ window: 1, offer: bothWays(['users/*']), first })
     await scene.write(['users/sent'])
     return scene
   }
@@ -254,7 +254,7 @@ test('a conflict is counted once, and equal data or damaged merge metadata cause
 
 test('a version that a peer has lost is not sent again under a pattern that the peer only sends', async () => {
   const offer = { sends: ['users/*'], takes: [], follows: [] }
-  const { node, peer } = await streaming({ keys: [], features: [], offer })
+  const { node, peer } = await streaming({ keys: [], offer })
   await peer.say({
     kind: 'changes',
     since: 0,

@@ -1,35 +1,10 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../src/sim/frames.ts'
 import { HandPeer } from './hand.ts'
 import { Loop, loopNode, put } from './loop.ts'
 
 const MAIL = 'users/mia@example.org'
 
-test('a path that an older peer cannot store is not sent, never counts as replicated, and is listed in the status', async () => {
-  const loop = new Loop()
-  const node = await loopNode(loop, 'node')
-  const peer = new HandPeer(loop, node)
-  await peer.shakeHands()
-  const sent: string[] = []
-  loop.watcher = (frame) => {
-    const { message } = decodeFrame(frame)
-    if ('entries' in message) sent.push(...message.entries.map(({ path }) => path))
-  }
-  for (const path of ['users/zoë', MAIL, 'users/42']) await put(node, path, 1)
-  await peer.say({ kind: 'ack', upTo: node.store.seq, seq: 0, aside: [] })
-  expect(sent).toEqual(['users/42'])
-  const [link] = node.sync.status().links
-  expect(link?.unacknowledged).toBe(0)
-  expect(link?.unsupportedPaths).toEqual({ count: 2, named: ['users/zoë', MAIL] })
-
-  const { seq } = (await node.store.placed(MAIL))!
-  const place = await node.sync.reserve({ level: 'ALL', timeoutMs: 1000 })
-  const wait = place.wait(new Map([[MAIL, seq]]))
-  node.env.advance(1000)
-  expect((await wait).missing).toEqual(['peer'])
-})
-
-test('a tombstone at a path that an older peer cannot store is kept until it expires, despite acknowledgements', async () => {
+test('a stored peer that took only narrow paths keeps a tombstone at another path until it expires', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { tombstoneTtlMs: 3_600_000 })
   const peer = new HandPeer(loop, node)
@@ -41,6 +16,8 @@ test('a tombstone at a path that an older peer cannot store is kept until it exp
   }
   await peer.say({ kind: 'ack', upTo: node.store.seq, seq: 0, aside: [] })
   await peer.hangUp()
+  const { known } = node.sync.context
+  await known.save({ ...known.get('peer')!, anyPath: false })
   const deletes = async () => {
     node.env.advance(120_000)
     await loop.settled()
@@ -52,7 +29,7 @@ test('a tombstone at a path that an older peer cannot store is kept until it exp
   await expect.poll(deletes).toEqual([])
 })
 
-test('current nodes sync paths with special characters, also under patterns that contain such characters', async () => {
+test('nodes sync paths with special characters, also under patterns that contain such characters', async () => {
   const loop = new Loop()
   const keys = ['users/*', 'straße/**', 'é']
   const leader = await loopNode(loop, 'leader', { keys })

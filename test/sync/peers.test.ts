@@ -125,7 +125,7 @@ describe('a write that waits for other nodes', () => {
     async (bounded, missing) => {
       const { node, linked, write } = await alone()
       const keys = ['users/1']
-      await linked({ keys, features: [], offer: bothWays(keys), bounded })
+      await linked({ keys, offer: bothWays(keys), bounded })
       expect(node.sync.status().links[0]?.bounded).toBe(bounded || undefined)
       await write(['users/2'])
       const place = await node.sync.reserve({ level: 'ALL', timeoutMs: 1000 })

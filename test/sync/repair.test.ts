@@ -80,7 +80,7 @@ test.each(['node', 'shop'])(
 
 describe('a node that answers a repair', () => {
   const oneWay = (offer: object): Partial<Hello> => {
-    return { keys: [], features: [], offer: { sends: [], takes: [], follows: [], ...offer } }
+    return { keys: [], offer: { sends: [], takes: [], follows: [], ...offer } }
   }
 
   test('reports no item as missing that lies beyond the page that it has read', async () => {
@@ -88,7 +88,7 @@ describe('a node that answers a repair', () => {
     await write(many(1001, (n) => `users/${n}`))
     const { entries } = await node.store.hashed('users/*', '0', 'g', 2000)
     const offer = { sends: [], takes: ['users/*'], follows: ['users/*'] }
-    const peer = await linked({ keys: [], features: ['mirror'], offer })
+    const peer = await linked({ keys: [], offer })
     const held = packItems(entries, node.env.hash, () => false)
     await peer.say({ ...ALL, items: Buffer.concat([foreign('1'), held]) })
     await expect.poll(() => peer.all('entries')).toMatchObject([{ entries: [], lacking: [HASH] }])
@@ -121,11 +121,11 @@ describe('a node that answers a repair', () => {
     },
   )
 
-  test('leaves out deletes that either side has acknowledged, and paths that the peer refuses', async () => {
+  test('leaves out deletes that either side has acknowledged', async () => {
     const { inStep, write, hold } = await alone()
     const peer = await inStep()
-    await write(['users/1', 'users/2', 'users/3', 'users/é'])
-    await write(['users/1'], null).then(() => peer.say(ack(5)))
+    await write(['users/1', 'users/2', 'users/3'])
+    await write(['users/1'], null).then(() => peer.say(ack(4)))
     await hold(10_000).then(() => write(['users/2'], null))
     await peer.say({ ...ALL, items: foreign(null, true) }, COPY)
     expect(pathsSent(peer)).toEqual(many(2, () => ['users/2', 'users/3']))
@@ -168,22 +168,18 @@ describe('a node that answers a repair', () => {
 })
 
 test.each([
-  [['progress'], 1000, [10, 20]],
-  [['progress'], 999, []],
-  [[], 1000, []],
-])(
-  'a peer with the features %j gets repair progress for %d entries at: %j',
-  async (features, total, told) => {
-    const { node, linked } = await alone()
-    const peer = await linked({ features })
-    const { repairs } = node.sync.context.admitted.get('peer')!.session!
-    for (let round = 0; round < 2; round++) {
-      for (const done of [9, 10, 19, 20]) repairs.progressed('users/*', done, total)
-      await peer.say({ kind: 'repaired', key: 0 })
-    }
-    expect(peer.all('progress').map(({ done }) => done)).toEqual([...told, ...told])
-  },
-)
+  [1000, [10, 20]],
+  [999, []],
+])('a peer gets repair progress for %d entries at: %j', async (total, told) => {
+  const { node, linked } = await alone()
+  const peer = await linked()
+  const { repairs } = node.sync.context.admitted.get('peer')!.session!
+  for (let round = 0; round < 2; round++) {
+    for (const done of [9, 10, 19, 20]) repairs.progressed('users/*', done, total)
+    await peer.say({ kind: 'repaired', key: 0 })
+  }
+  expect(peer.all('progress').map(({ done }) => done)).toEqual([...told, ...told])
+})
 
 test('an answer of the wrong kind ends the link, and fails the requests that wait', async () => {
   const { node, linked } = await alone()
@@ -195,19 +191,16 @@ test('an answer of the wrong kind ends the link, and fails the requests that wai
   expect(await outcome).toMatchObject([{ reason: { code: 'SKERRY_LINK_CLOSED' } }])
 })
 
-test.each([
-  [[], ['2 b/1', '3 b/2', '1 b/*', '0 a/*']],
-  [undefined, ['1 b/*', '0 a/*']],
-])(
-  'parts of a pattern are repaired first only with a peer that supports priority patterns: %j',
-  (own, order) => {
-    const first = ['b/1', 'c', 'b/2', 'b/*', 'b/3']
-    const targets = repairOrder({
-      ...{ sharing: { keys: ['a/*', 'b/*'] }, first, peer: { first: own } },
-    } as never)
-    expect(targets.map(({ index, paths }) => `${index} ${paths}`)).toEqual(order)
-  },
-)
+test('parts of a pattern are repaired first, in the order of the priority patterns', () => {
+  const first = ['b/1', 'c', 'b/2', 'b/*', 'b/3']
+  const targets = repairOrder({ sharing: { keys: ['a/*', 'b/*'] }, first } as never)
+  expect(targets.map(({ index, paths }) => `${index} ${paths}`)).toEqual([
+    '2 b/1',
+    '3 b/2',
+    '1 b/*',
+    '0 a/*',
+  ])
+})
 
 test('under a pulled pattern a streamed version of the leader replaces a newer one at once', async () => {
   const { loop, node, write } = await alone()

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeReport } from '../../src/core/fleet/report.ts'
+import { FEATURES } from '../../src/sync/protocol/messages.ts'
 import { ack, alone, many } from './alone.ts'
 import type { HandPeer } from './hand.ts'
 import { type LoopNode, loopNode } from './loop.ts'
@@ -212,11 +213,15 @@ test.each(['before', 'after'])(
 
 test('a peer that is not asked stays unconfirmed until it has reported on its present link', async () => {
   const { node, join } = await reporting()
-  const first = await join('shop', { features: [] })
+  const first = await join('shop')
   await first.say({ kind: 'reports', reports: [report('shop')] })
   await first.hangUp()
-  const second = await join('shop', { features: [] })
+  const second = await join('shop', { features: [...FEATURES, 'metered'] })
+  // A metered link is asked only once in a while.
+  const asked = node.sync.inquire()
   expect((await node.sync.inquire())()).toEqual(['shop'])
   await second.say({ kind: 'reports', reports: [report('shop', 2)] })
   expect((await node.sync.inquire())()).toEqual([])
+  await second.hangUp()
+  await asked
 })

@@ -3,7 +3,6 @@ import { dialedNodes } from '../../src/sync/addresses/dialed.ts'
 import { Compression, isWorthDeflating } from '../../src/sync/link/compression.ts'
 import { nodeZlib } from '../../src/sync/link/zlib.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
-import { EntryCarrier } from '../../src/sync/protocol/carrier.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
@@ -109,7 +108,7 @@ test.each(['sends', 'takes', 'follows', 'first'])(
     const { linked } = await alone()
     const bad = { [name]: ['a//b'] }
     const offer = { sends: ['a'], takes: ['a'], follows: [], ...bad }
-    expect((await linked({ features: [], offer, ...bad })).bye).toBe('SKERRY_PATH_INVALID')
+    expect((await linked({ offer, ...bad })).bye).toBe('SKERRY_PATH_INVALID')
   },
 )
 
@@ -144,17 +143,4 @@ test('a send window doubles below 0.5 s and halves above 2 s, within its bounds'
   })
   expect(sizes).toEqual([20, 20, 40, 50, 50, 25, 13, 10])
   expect(new SendWindow(10, 4).bytes).toBe(4)
-})
-
-test('up to 10,000 paths that an old peer cannot store are counted, and ten are listed', () => {
-  const carrier = new EntryCarrier({ partsFrom: 1, upload: () => undefined }, {})
-  for (let n = 0; n < 10_001; n++) carrier.fits(entry(`é/${n}`))
-  expect(carrier.unsupportedPaths).toEqual({ count: 10_000, named: many(10, (n) => `é/${n}`) })
-  // The limit is in bytes, and the second character has three.
-  const length = 5 * 2 ** 20 + 1
-  expect(['x', '€'].map((one) => carrier.fits(entry('a', one.repeat(length))))).toEqual([
-    true,
-    false,
-  ])
-  expect(carrier.oversized).toEqual({ count: 1, named: [{ path: 'a', bytes: 3 * length + 5 }] })
 })

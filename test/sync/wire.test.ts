@@ -9,6 +9,7 @@ import { SealedChannel } from '../../src/sync/trust/channel.ts'
 import { Opener } from '../../src/sync/trust/seal.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
+import { FEATURES } from '../../src/sync/protocol/messages.ts'
 import { ack, alone, entry } from './alone.ts'
 import { loopNode } from './loop.ts'
 
@@ -65,7 +66,7 @@ test.each([
   'a metered link is pinged early only while a long frame comes: %d bytes',
   async (bytes, pings) => {
     const { inStep, pass } = await alone()
-    const peer = await inStep({ features: ['metered'] })
+    const peer = await inStep({ features: [...FEATURES, 'metered'] })
     await pass(10_000)
     peer.its.receivedBytes = bytes
     await pass(10_000)

@@ -60,7 +60,7 @@ export function addRecover(program: Command): void {
       new Option('--wait', 'with --devices: wait for the absent devices').conflicts('drop'),
     )
     .option(...YES_FLAG)
-    .addOption(done.conflicts(['from', 'dryRun']))
+    .addOption(done.conflicts(['from', 'dryRun', 'drop']))
     .option('--accept-loss', 'with --done: accept that missing evicted entries are lost')
     .addOption(
       new Option('--resume', 'run actions and transactions again after a restore').conflicts([
@@ -88,7 +88,6 @@ async function recover(flags: RecoverFlags): Promise<void> {
     if (flags[name])
       throw skerryError('OPTION_INVALID', `--${name}`, flags[name], 'it goes with --devices')
   if (flags.resume) return resumeActions(flags)
-  if (done && drop) writeErr('--drop with --done is deprecated; use --accept-loss.\n')
   if (from === undefined && !done)
     throw skerryError(
       'REQUEST_INVALID',
@@ -126,13 +125,7 @@ async function resumeActions(flags: RecoverFlags): Promise<void> {
 }
 
 async function post(flags: RecoverFlags, fields: object): Promise<string> {
-  const remote = new Remote(flags, {
-    missing: (url) =>
-      skerryError(
-        'REQUEST_INVALID',
-        `the node at ${url} is of a version before 0.4.0; upgrade it first`,
-      ),
-  })
+  const remote = new Remote(flags)
   try {
     return await remote.text('POST', ROUTE, { body: JSON.stringify(fields), unhurried: true })
   } catch (error) {

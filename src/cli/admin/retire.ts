@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { skerryError } from '../../core/errors.ts'
 import type { Audit } from '../../core/fleet/findings.ts'
 import { listed } from '../../core/fleet/format.ts'
 import { addRemoteFlags, millisecondsOf, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -30,13 +29,7 @@ export function addRetire(program: Command): void {
 }
 
 async function retire(node: string, flags: RetireFlags): Promise<void> {
-  const remote = new Remote(flags, {
-    missing: (url) =>
-      skerryError(
-        'REQUEST_INVALID',
-        `the node at ${url} is of a version before 0.3.0; upgrade it first`,
-      ),
-  })
+  const remote = new Remote(flags)
   const endMs = performance.now() + (flags.maxWaitMs ?? Infinity)
   let linkedMs = performance.now()
   for (let told = ''; ; await sleep(POLL_MS)) {
@@ -66,7 +59,6 @@ async function retire(node: string, flags: RetireFlags): Promise<void> {
 
 function reasonOf({ state, onlyHere }: Audit): string {
   if (state === 'away') return 'is not linked, so it is not known what only it has'
-  if (state === 'outdated') return 'runs a version before 0.3.0, which can’t tell what only it has'
   if (state === 'behind') return 'is not in sync yet'
   const parts = onlyHere.map(({ what, path }) =>
     path === undefined ? what : `${what} (as at ${path})`,
@@ -75,8 +67,7 @@ function reasonOf({ state, onlyHere }: Audit): string {
 }
 
 /** Returns advice for the operator, if waiting does not help. */
-function remedyOf({ state, onlyHere }: Audit): string | undefined {
-  if (state === 'outdated') return 'Upgrade it first.'
+function remedyOf({ onlyHere }: Audit): string | undefined {
   if (onlyHere.length === 0 || onlyHere.some(({ stays }) => !stays)) return undefined
   return 'Waiting does not help. Fix any problems that skerry status reports for it. Move what only it has with a backup, or delete what you don’t need.'
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { SkerryError, skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
@@ -91,9 +91,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   if ((undo ?? restore) !== undefined) {
     const asked = { body: JSON.stringify({ undo, restore }) }
     const isAsked = restore !== undefined && canAsk(flags)
-    const preview = isAsked
-      ? await remote.text('POST', `${target}?dryRun=true`, asked).catch(withoutPreview)
-      : '{}'
+    const preview = isAsked ? await remote.text('POST', `${target}?dryRun=true`, asked) : '{}'
     if (countsIn(preview))
       await confirm(`This sets back ${countsIn(preview)}. ${ADVICE} Restore all the same?`)
     const answer = await remote.text('POST', target, asked)
@@ -140,12 +138,6 @@ function countsIn(answer: string): string {
 
 function namesOf(fields: readonly string[]): string {
   return naming(fields.map((name) => JSON.stringify(name)))
-}
-
-/** A node of an earlier release refuses a dry run. */
-function withoutPreview(error: unknown): string {
-  if (error instanceof SkerryError && error.code === 'SKERRY_CONDITION_INVALID') return '{}'
-  throw error
 }
 
 function additionRow(text: string): string[] {

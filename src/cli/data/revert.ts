@@ -1,13 +1,7 @@
 import type { Command } from 'commander'
-import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { assertKey } from '../../core/path.ts'
-import {
-  fromSentPath,
-  type RevertedPath,
-  type RevertPage,
-  type UnseenPeers,
-} from '../../core/revert-report.ts'
+import { type RevertedPath, type RevertPage, type UnseenPeers } from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, escapeLine, print, writeErr } from '../output.ts'
@@ -86,10 +80,7 @@ export function addRevert(program: Command): void {
 async function revert(key: string, flags: RevertFlags): Promise<void> {
   const { dryRun, json, by } = flags
   assertKey(key)
-  const remote = new Remote(flags, {
-    missing: (url) =>
-      skerryError('REQUEST_INVALID', `the node at ${url} can't revert yet; upgrade it first`),
-  })
+  const remote = new Remote(flags)
   const since = new Date(pastTimeAt('--since', flags.since)).toISOString()
   let period: Period = { key, since, until: flags.until && untilOf(flags.until), by }
   if (!dryRun && canAsk(flags)) {
@@ -123,7 +114,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
 }
 
 /** Warns of writes that the revert may have missed. Prints a fixed period, so that a rerun reverts no later work. */
-function warnOfUnseen({ unrecovered, unconfirmed, outdated, until }: Report, since: string): void {
+function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string): void {
   const again = `revert again with --since ${since} --until ${new Date(until).toISOString()}`
   if (unrecovered.length > 0)
     writeErr(
@@ -132,10 +123,6 @@ function warnOfUnseen({ unrecovered, unconfirmed, outdated, until }: Report, sin
   if (unconfirmed.length > 0)
     writeErr(
       `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in sync. If these entries were changed there, or a node was restored from a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
-    )
-  if (outdated)
-    writeErr(
-      `Skerry 0.5.0 or earlier runs at ${naming(outdated)}, and can't report edits that the mistake replaced before they were sent. If these entries were edited there shortly before the mistake, check their values.\n`,
     )
 }
 
@@ -165,14 +152,14 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
       throw error
     })
     page = JSON.parse(text) as RevertPage & Report
-    paths.push(...page.paths.map(fromSentPath))
+    paths.push(...page.paths)
     first ??= page
     alreadyReverted += page.alreadyReverted
-    onlyReverts += page.onlyReverts ?? 0
+    onlyReverts += page.onlyReverts
   } while (page.next !== undefined)
   const { evicted, until, userId } = page
-  const { unrecovered, unconfirmed, outdated } = first
-  const peers = { unrecovered, unconfirmed, outdated }
+  const { unrecovered, unconfirmed } = first
+  const peers = { unrecovered, unconfirmed }
   return { paths, alreadyReverted, onlyReverts, evicted, ...peers, until, userId }
 }
 

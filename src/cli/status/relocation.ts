@@ -5,7 +5,6 @@ export type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
 export function relocationRows({ leader, relocation, links = [] }: LeaderStatus): string[][] {
-  // Older nodes report neither field.
   const rows: string[][] = []
   const told = leader?.told
   if (told !== undefined) {

@@ -75,9 +75,7 @@ export interface PeerReport {
   readonly replacedBy?: string | undefined
 }
 
-/**
- * A node's description of itself and its peers. Nodes pass reports on to each other. Before 0.3.0, none had `findings`.
- */
+/** A node's description of itself and its peers. Nodes pass reports on, so one may be of any release. */
 export interface NodeReport extends Diagnosis {
   readonly id: string
   /** The report's creation time by the reporting node's clock, in Unix milliseconds. The newest report wins. */

@@ -25,7 +25,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/revert': {
     summary:
-      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"alreadyReverted","onlyReverts","evicted","unrecovered","unconfirmed","until","next"}`. Send `next` as `after` for the next page. On the first, `unrecovered` names the peers that may have writes which a restore has lost, and `unconfirmed` the others that are not known to be in step. `outdated` names any whose release does not report lost writes. The `caveats` of a path have `no-earlier-version` in place of `other-revert` and `several-nodes`, which are in `exactCaveats`. Its `offlinePeers` lists up to ten peers whose earlier writes may be missing. If `by` is the name of a user with another id, `userId` has that id.',
+      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"alreadyReverted","onlyReverts","evicted","unrecovered","unconfirmed","until","next"}`. Send `next` as `after` for the next page. On the first, `unrecovered` names the peers that may have writes which a restore has lost, and `unconfirmed` the others that are not known to be in step. The `offlinePeers` of a path lists up to ten peers whose earlier writes may be missing. If `by` is the name of a user with another id, `userId` has that id.',
     answers: { 200: ref('RevertPage') },
     errors: [413, 415, 501],
     query: ['dryRun'],

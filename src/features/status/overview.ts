@@ -13,12 +13,12 @@ interface Lag {
   readonly more?: boolean
 }
 
-/** The fields of a node's status that are used to judge its fleet. Fields that older releases lack are optional. */
+/** The fields of a node's status that are used to judge its fleet. */
 export interface FleetStatus {
   readonly id: string
-  readonly version: string
   readonly disk?: DiskReport['state']
-  readonly fleet?: readonly NodeReport[]
+  /** Has at least the node's own report. */
+  readonly fleet: readonly NodeReport[]
   readonly unconfirmed?: readonly string[]
   readonly sync: {
     readonly waiting: readonly {
@@ -27,13 +27,6 @@ export interface FleetStatus {
       readonly failures: number
       readonly lastError?: string | undefined
       readonly lastErrorCode?: string | undefined
-    }[]
-    readonly peers: readonly {
-      readonly peer: string
-      readonly linked: boolean
-      readonly forgotten: boolean
-      readonly sinceMs: number
-      readonly lag?: readonly Lag[]
     }[]
   }
   readonly pivot?: {
@@ -92,7 +85,7 @@ export interface FleetNode {
   readonly lastErrorCode?: string | undefined
   /** True if no connection to the node has ever succeeded. Its id is then unknown, so `id` holds its address. */
   readonly isStranger: boolean
-  /** The problems that the node reports. Undefined without a report; nodes before 0.3.0 send none. */
+  /** The problems that the node reports. Undefined if no report has them, and the node then never counts as well. */
   readonly findings?: readonly Finding[] | undefined
   /** The data that the node reports as not yet replicated. */
   readonly onlyHere?: readonly OnlyHere[] | undefined
@@ -116,12 +109,9 @@ export function isBehind({ state, missing, more, behindMs }: FleetNode): boolean
   return state === 'linked' && ((missing ?? 0) > 0 || more) && behindMs >= CATCHING_UP_MS
 }
 
-/**
- * Combines the health reports of all nodes into one view of the cluster.
- * @param nowMs the current time; used only if `status` contains no health report
- */
-export function overviewOf(status: FleetStatus, nowMs: number): FleetOverview {
-  const reports = new Map(reportsOf(status, nowMs).map((report) => [report.id, report]))
+/** Combines the health reports of all nodes into one view of the cluster. */
+export function overviewOf(status: FleetStatus): FleetOverview {
+  const reports = new Map(status.fleet.map((report) => [report.id, report]))
   const self = reports.get(status.id)!
   const routes = new Routes(self.id, reports)
   const reference = referenceOffset(self, routes)
@@ -156,23 +146,6 @@ export function overviewOf(status: FleetStatus, nowMs: number): FleetOverview {
     .filter((node) => !isGone(node, routes, self.madeMs))
     .sort((a, b) => Number(b.id === self.id) - Number(a.id === self.id) || (a.id < b.id ? -1 : 1))
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
-}
-
-/** Returns the per-node health reports in a status. For older releases, builds one from the list of peers. */
-function reportsOf(
-  { id, version, fleet, sync }: FleetStatus,
-  nowMs: number,
-): readonly NodeReport[] {
-  if (fleet !== undefined && fleet.length > 0) return fleet
-  const peers = sync.peers.filter(({ forgotten }) => !forgotten)
-  return [
-    {
-      ...{ id, version, madeMs: nowMs },
-      peers: peers.map(({ peer, linked, sinceMs, lag = [] }) => ({
-        ...{ id: peer, linked, ...(linked && { sinceMs }), ...lagOf(lag, nowMs) },
-      })),
-    },
-  ]
 }
 
 function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
@@ -237,7 +210,7 @@ class Routes {
         if (state === 'linked' && !peer.linked) continue
         this.#add({ id: peer.id, state, by, peer, offsetMs: this.#offset(by, base, peer) })
       }
-      // An older node sends no report, so its links come from the reports of its peers.
+      // The links of a node without a report come from the reports of its peers.
       if (state === 'linked' && report === undefined) this.#addReportersOf(by)
     }
   }
@@ -323,10 +296,7 @@ function hasUnconfirmedStore({ pivot, unconfirmed = [] }: FleetStatus): boolean 
   )
 }
 
-function pivotNodes(
-  { pivot, fleet = [], unconfirmed }: FleetStatus,
-  self: NodeReport,
-): FleetNode[] {
+function pivotNodes({ pivot, fleet, unconfirmed }: FleetStatus, self: NodeReport): FleetNode[] {
   if (pivot === undefined) return []
   const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
   // A registered Skerry node is counted by its id.

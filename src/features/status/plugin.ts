@@ -14,8 +14,8 @@ declare module '../../server/health/health.ts' {
   interface NodeStatus {
     /** The most recent versions that lost to a concurrent write. `sync.conflicts` has the total number. */
     readonly overruled: readonly OverruledVersion[]
-    /** The latest 20 versions that `onDeviceConflict` was told of. Absent on nodes up to 0.5.0. */
-    readonly deviceConflicts?: readonly OverruledVersion[]
+    /** The latest 20 versions that `onDeviceConflict` was told of. */
+    readonly deviceConflicts: readonly OverruledVersion[]
     /** The counters that have dropped below 0 since the node started. Covers only the latest 20 affected entries. */
     readonly belowZero: readonly NegativeCount[]
     /** The counters that may be wrong. Covers the latest 100 entries. */

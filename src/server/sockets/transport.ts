@@ -8,7 +8,7 @@ import { certificateCheck, PROXY_CREDENTIALS, PROXY_RULES } from '../../core/con
 import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'
-import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
+import { MAX_FRAME_BYTES } from '../../sync/protocol/frame.ts'
 import { SocketChannel } from './channel.ts'
 import { RENEWAL_HEADER, renewTokens } from './renewal.ts'
 import type { PeerHeaders } from '../trust/credentials.ts'

@@ -11,7 +11,7 @@ import {
   type Session,
 } from '../access/access.ts'
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
-import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
+import { MAX_FRAME_BYTES } from '../../sync/protocol/frame.ts'
 import { clientOf, ClientCounts } from '../access/client.ts'
 import { LINK_PERMISSION } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'

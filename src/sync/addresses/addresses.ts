@@ -6,7 +6,7 @@ import type { Dialer } from '../link/dialer.ts'
 import type { Field } from '../protocol/fields.ts'
 import { DurableMap } from '../protocol/records.ts'
 
-/** Encodes the id of the node that answered at an address. Older releases stored no id, which reads as ''. */
+/** Encodes the id of the node that answered at an address. A stored record without an id reads as ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),

@@ -4,6 +4,7 @@ import type { Env } from '../../core/env.ts'
 import { type SkerryError } from '../../core/errors.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
+import type { Uploads } from '../protocol/peering.ts'
 import { SendWindow } from '../protocol/window.ts'
 
 /** The default size, in characters, from which entry data is sent in parts. */
@@ -39,7 +40,7 @@ interface Uploaded {
  * Uploads large entry values to a peer in chunks, before the message that refers to those values. Interrupted uploads
  * resume where they stopped. A flow-control window leaves bandwidth for other messages.
  */
-export class PartSender {
+export class PartSender implements Uploads {
   /** The size threshold, in characters, from which an entry's value is uploaded in chunks. */
   readonly partsFrom: number
   /** Counts the unacknowledged parts. The peer acknowledges each part once, in order. */
@@ -63,6 +64,10 @@ export class PartSender {
     this.#window = new SendWindow(MIN_PARTS_IN_FLIGHT * this.#partBytes, MAX_WINDOW_BYTES)
   }
 
+  isLarge({ data }: Entry): boolean {
+    return data !== null && data.length >= this.partsFrom
+  }
+
   /**
    * Uploads the entries' large values to the peer in chunks. The caller must then send the entries themselves. Other
    * uploads wait until it has done so.
@@ -70,8 +75,7 @@ export class PartSender {
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()
-    for (const { data } of entries)
-      if (data !== null && data.length >= this.partsFrom) texts.add(data)
+    for (const entry of entries) if (this.isLarge(entry)) texts.add(entry.data!)
     return texts.size === 0 ? undefined : this.#uploadAll(texts)
   }
 

@@ -13,9 +13,8 @@ export interface FollowerStatus {
   readonly node: string
   /**
    * The follower's reaction to the leader's new address. `unaware`: it has not connected since the announcement.
-   * `outdated`: its release can't switch addresses.
    */
-  readonly state: 'knows' | 'refuses' | 'unaware' | 'outdated'
+  readonly state: 'knows' | 'refuses' | 'unaware'
   readonly refusal: string | undefined
 }
 
@@ -77,10 +76,10 @@ export class Announcement {
     }
   }
 
-  #statusOf({ nodeId: node, follows }: KnownPeer): FollowerStatus {
+  #statusOf({ nodeId: node }: KnownPeer): FollowerStatus {
     const answer = this.#answers.get(node)
     const refusal = answer?.refusal
-    if (answer === undefined) return { node, state: follows ? 'unaware' : 'outdated', refusal }
+    if (answer === undefined) return { node, state: 'unaware', refusal }
     return { node, state: refusal === undefined ? 'knows' : 'refuses', refusal }
   }
 }

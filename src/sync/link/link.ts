@@ -9,12 +9,10 @@ import { checkGreeting, greeting, isOutdated } from '../protocol/greeting.ts'
 import { type Hello, isNodeMessage, type Message, type NodeMessage } from '../protocol/messages.ts'
 import type { Refill } from '../protocol/peering.ts'
 import {
-  bothWays,
   type Offer,
   offerOf,
   offerWithin,
   type PeerPermissions,
-  plainKeys,
   Sharing,
 } from '../protocol/sharing.ts'
 import { type LinkPreferences, termsOf } from '../protocol/settings.ts'
@@ -255,8 +253,7 @@ export class Link {
   }
 
   sharing(hello: Hello): Sharing {
-    const known = hello.offer === undefined ? bothWays(plainKeys(this.#offer)) : this.#offer
-    return new Sharing(known, offerOf(hello), this.#offer.sends)
+    return new Sharing(this.#offer, offerOf(hello))
   }
 
   #end(error: SkerryError): void {

@@ -63,7 +63,7 @@ export function list<T>(item: Field<T>): Field<readonly T[]> {
   }
 }
 
-/** Encodes undefined as null. A missing field is read as undefined too, since older releases write fewer fields. */
+/** Encodes undefined as null. A missing field is read as undefined too, since a stored tuple may predate the field. */
 export function nullable<T>(field: Field<T>): Field<T | undefined> {
   return {
     write: (value) => (value === undefined ? null : field.write(value)),
@@ -84,7 +84,7 @@ export function optional<T>(field: Field<T>, filler: Packable = null): Field<T |
 /** The encoding of each field of an object. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> }
 
-/** Encodes an object as a tuple, in the order of `fields`. New fields are appended: older releases ignore them. */
+/** Encodes an object as a tuple, in the order of `fields`. New fields are appended, so that stored tuples stay readable. */
 export function record<T>(fields: Fields<T>): Field<T> {
   const codecs = Object.entries(fields) as [keyof T & string, Field<T[keyof T & string]>][]
   return {

@@ -27,6 +27,8 @@ import {
 import type { Compared, Forget, Message, OverwriteQuery, Tail } from './messages.ts'
 import { bothWays, type Offer } from './sharing.ts'
 
+export const MAX_FRAME_BYTES = 16 * 1024 * 1024
+
 type Kind = Message['kind']
 type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
 
@@ -75,7 +77,7 @@ const opaque: Field<Packable> = {
   read: (value, name) => readTuple(value, name) as Packable,
 }
 
-/** The fields of the handshake message that all releases send. */
+/** The fields that every release sends in its handshake. The others may be missing, so that a refusal can name it. */
 const FIRST_HELLO = {
   oldest: count,
   newest: count,

@@ -2,7 +2,6 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import type { EvictedRange } from '../../store/replication.ts'
 import type { SequencedEntry, Store } from '../../store/store.ts'
-import type { EntryCarrier } from './carrier.ts'
 import type { Cutoff, Hello, Message, Resume } from './messages.ts'
 import type { Sharing } from './sharing.ts'
 
@@ -16,11 +15,21 @@ export interface Peering {
   readonly sharing: Sharing
   /** The paths and globs that are replicated before all others, highest priority first. */
   readonly first: readonly string[]
-  readonly carrier: EntryCarrier
+  readonly uploads: Uploads
   readonly extensions: readonly SessionExtension[]
   /** Sends a message; returns its size in bytes. */
   send(message: Message): number
   readonly fail: (error: unknown) => void
+}
+
+/** Sends large values to the peer in parts, beside the stream. */
+export interface Uploads {
+  isLarge(entry: Entry): boolean
+  /**
+   * Sends the entries' large values, ahead of the message with the entries themselves.
+   * @returns undefined if no value is large; otherwise a promise of a function to call after sending that message
+   */
+  upload(entries: readonly Entry[]): Promise<() => void> | undefined
 }
 
 /** The points at which one link's session calls an extension. A rejection closes the link. */

@@ -56,13 +56,13 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerPerm
   }
 }
 
-/** Lists the offered path patterns that Skerry 0.1.0 supports: those replicated both ways, except `/**` globs. */
+/** Lists the patterns for the handshake's field `keys`: those replicated both ways, except `/**` globs. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
 }
 
-/** Returns the paths that a peer's handshake offers to replicate. Release 0.1.0 sends only `keys`, no `offer`. */
+/** Returns the paths that a peer's handshake offers to replicate. */
 export function offerOf({
   keys,
   offer,
@@ -88,11 +88,8 @@ export class Sharing {
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
 
-  /**
-   * Computes which paths and globs this node and a peer replicate in each direction.
-   * @param offered the paths and globs that this node would like to send; default `own.sends`
-   */
-  constructor(own: Offer, theirs: Offer, offered = own.sends) {
+  /** Computes which paths and globs this node and a peer replicate in each direction. */
+  constructor(own: Offer, theirs: Offer) {
     const sent = sharedKeys(own.sends, theirs.takes)
     const isAlike = own.sends === own.takes && theirs.sends === theirs.takes
     const taken = isAlike ? sent : sharedKeys(own.takes, theirs.sends)
@@ -105,7 +102,7 @@ export class Sharing {
     this.keys = all.filter((key) => !all.some((other) => isWider(other, key)))
     this.sent = this.keys.filter((key) => isIn(sent, key))
     this.taken = this.keys.filter((key) => isIn(taken, key))
-    this.unsent = offered.filter((key) => !isIn(sent, key))
+    this.unsent = own.sends.filter((key) => !isIn(sent, key))
     this.untaken = own.takes.filter((key) => !taken.some((each) => intersect(each, key)))
     this.#peerWinsKeys = own.follows
     this.#ownWinsKeys = theirs.follows

@@ -17,7 +17,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 export class PostponedEntries {
   /** The sequence number of each large entry that still waits to be sent, by path. */
   readonly #unsent = new Map<string, number>()
-  /** The sequence number of each path's postponed or skipped version, until the peer acknowledges it or a later one. */
+  /** The sequence number of each path's postponed version, until the peer acknowledges it or a later one. */
   readonly #unacknowledged = new Map<string, number>()
 
   /** True if no large entry is waiting to be sent. The replication checkpoint may advance only while this holds. */
@@ -31,12 +31,6 @@ export class PostponedEntries {
 
   add(path: string, seq: number): void {
     this.#unsent.set(path, seq)
-    this.#unacknowledged.set(path, seq)
-  }
-
-  /** Records a version that is too large to send. Its path stays unacknowledged until the peer has a later one. */
-  skip(path: string, seq: number): void {
-    this.#unsent.delete(path)
     this.#unacknowledged.set(path, seq)
   }
 
@@ -59,7 +53,7 @@ export class PostponedEntries {
   }
 
   /**
-   * Selects the `versions` of paths whose earlier change was skipped or postponed. When the peer acknowledges such a
+   * Selects the `versions` of paths whose earlier change was postponed. When the peer acknowledges such a
    * version, the earlier change counts as acknowledged too.
    */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {

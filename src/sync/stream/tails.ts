@@ -11,7 +11,7 @@ import {
   startsOf,
   withoutPages,
 } from '../../core/merge/merge.ts'
-import { MAX_FRAME_BYTES } from '../protocol/carrier.ts'
+import { MAX_FRAME_BYTES } from '../protocol/frame.ts'
 import type { Changes, LongerTail, Tail, TailWanted } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 

@@ -17,7 +17,8 @@ const PAIRS = (['set', 'patch', 'add'] as const).flatMap((edit) =>
   (['set', 'patch'] as const).map((mistake) => [edit, mistake] as const),
 )
 
-const released = async () => (await releasedBuild('5e9ff9c4')).createServer
+const released = async (commit: '5e9ff9c4' | 'abd2df5e') =>
+  (await releasedBuild(commit)).createServer
 
 function shows({ state }: Server, cents: number, path = TEA) {
   return expect.poll(async () => (await state.get(path))?.data).toEqual({ cents })
@@ -27,11 +28,12 @@ async function fleet({
   hasRegion = false,
   metered = false,
   create = undefined as typeof createServer | undefined,
+  createRegion = undefined as typeof createServer | undefined,
 } = {}) {
   const office = await Office.open({ history: { 'prices/*': 10 } })
   const keys = ['prices/*', 'sales/*']
   const line = await Line.to(
-    hasRegion ? await office.shop('region', { keys }) : office.server,
+    hasRegion ? await office.shop('region', { keys }, createRegion) : office.server,
     onTestFinished,
   )
   const options = { keys, metered, leader: line.url, data: scratchDir() }
@@ -146,25 +148,22 @@ test('a revert warns of a silent metered link behind a region', async () => {
 })
 
 test('a restarted shop proves that nothing is missing, unless 0.5.0 has run it since the mistake', async () => {
-  const scene = await fleet()
+  const scene = await fleet({ hasRegion: true, createRegion: await released('abd2df5e') })
   await scene.mistake('patch')
   await scene.restart()
   for (const run of ['first', 'second']) expect(await scene.revert(), run).toEqual([0])
-  await scene.restart(await released())
+  await scene.restart(await released('5e9ff9c4'))
   await scene.mistake('patch')
   await scene.restart()
-  expect(await scene.revert()).toEqual([1, `${RICE} shop`, `${TEA} shop`])
+  expect(await scene.revert()).toEqual([1, `${RICE} region`, `${TEA} region`])
 })
 
-test.each(['shop', 'region'])(
-  'a shop of 0.5.0 fails a revert only by a restart, reported as %s',
-  async (peer) => {
-    const scene = await fleet({ hasRegion: peer === 'region', create: await released() })
-    await scene.mistake('patch')
-    if (peer === 'shop') expect(await scene.warnings()).toContain('0.5.0 or earlier runs at shop')
-    expect(await scene.revert()).toEqual([0])
-    await scene.mistake('patch')
-    await scene.restart(await released())
-    expect(await scene.revert()).toEqual([1, `${RICE} ${peer}`, `${TEA} ${peer}`])
-  },
-)
+test('a shop of 0.5.0 behind a region of 0.8.0 fails a revert only by a restart', async () => {
+  const create = await released('5e9ff9c4')
+  const scene = await fleet({ hasRegion: true, create, createRegion: await released('abd2df5e') })
+  await scene.mistake('patch')
+  expect(await scene.revert()).toEqual([0])
+  await scene.mistake('patch')
+  await scene.restart(create)
+  expect(await scene.revert()).toEqual([1, `${RICE} region`, `${TEA} region`])
+})

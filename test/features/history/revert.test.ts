@@ -243,7 +243,7 @@ test.each(['full', 'limited'])(
   },
 )
 
-test('the route reports reverts at several nodes with a caveat at which the command of 0.4.0 fails', async () => {
+test('the route reports reverts at several nodes with the caveat that the command shows', async () => {
   const { node, state, command } = await office()
   const since = await moment(node)
   await state.set(PATH, 1)
@@ -253,7 +253,7 @@ test('the route reports reverts at several nodes with a caveat at which the comm
   const body = JSON.stringify({ key: PATH, since, until })
   const response = await fetch(`${node.url}/_skerry/revert`, { method: 'POST', body })
   expect(await response.json()).toMatchObject({
-    paths: [{ caveats: ['written-again', 'no-earlier-version'] }],
+    paths: [{ caveats: ['written-again', 'several-nodes'] }],
   })
   expect(JSON.parse((await run(command('--until', until, '--json'))).stdout)).toMatchObject({
     paths: [{ caveats: ['written-again', 'several-nodes'] }],

@@ -97,7 +97,7 @@ test('duplicate unique values from two disconnected nodes are both kept, and rep
   const duplicate = { member: 'email', paths: ['users/ada', 'users/eve'] }
   await expect.poll(reported).toEqual([duplicate, duplicate])
   const { verdictOf } = await import('../../../src/features/status/verdict.ts')
-  expect(verdictOf(office.status(), Date.now(), String).items.map(({ says }) => says)).toContain(
+  expect(verdictOf(office.status(), String).items.map(({ says }) => says)).toContain(
     'users/* has 1 duplicate value: users/ada and users/eve have the same email.',
   )
   await shop.state.patch('users/eve', { name: 'Eve' })

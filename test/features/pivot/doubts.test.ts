@@ -103,7 +103,7 @@ test('a leader that always has news is healthy once it answers again', async () 
   expect(seen).toEqual([false, true, true])
 })
 
-const tally = (node: Server) => verdictOf(node.status(), Date.now(), String).tally
+const tally = (node: Server) => verdictOf(node.status(), String).tally
 
 test('a registered Skerry node counts once', async () => {
   const { server } = (await Fleet.start({ nativeLink: true }, [{}, {}])).leader

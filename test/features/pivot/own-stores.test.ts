@@ -220,7 +220,7 @@ test('a leader counts as one node, and a failing sync of an own store is a findi
   for (const { server } of [leader, node])
     await expect
       .poll(() =>
-        overviewOf(server.status(), 0)
+        overviewOf(server.status())
           .nodes.map(({ id }) => id)
           .sort(),
       )

@@ -164,9 +164,7 @@ test(
     await expect.poll(lost, PATIENT).toEqual([])
     const rows = async () => {
       const { body } = await call(`${balancer('head')}/_skerry/status`, ca)
-      return verdictOf(JSON.parse(body) as FleetStatus, 0, String).overview.nodes.map(
-        ({ id }) => id,
-      )
+      return verdictOf(JSON.parse(body) as FleetStatus, String).overview.nodes.map(({ id }) => id)
     }
     await expect.poll(rows, PATIENT).toEqual(['head', ...REGIONS])
   },

@@ -24,7 +24,7 @@ const among = (...peers: PeerReport[]) => ({ fleet: [report('n', peers)] })
 function judged(more: object, sync: object = {}, asItIs = false) {
   const empty = { withheld: 0, links: [], waiting: [], peers: [] }
   const status = { id: 'n', version: '1', ...more, sync: { ...empty, ...sync } }
-  return verdictOf(asItIs ? status : diagnosed(status), NOW, (ms) => `${NOW - ms} ms ago`)
+  return verdictOf(asItIs ? (status as never) : diagnosed(status), (ms) => `${NOW - ms} ms ago`)
 }
 
 const failing = { url: 'u', failures: 1, lastError: 'refused' }
@@ -124,7 +124,7 @@ test.each<[more: object, sync: object, items: object[]]>([
   ],
   [
     { pivot: { nodes: [], leaders: [pivotLeader(1), pivotLeader(2)] } },
-    { links: [{ oversized: { count: 4 }, unsupportedPaths: { count: 8 } }] },
+    { links: [{ refused: { count: 12 } }] },
     [{ says: containing('12 versions') }, { says: containing('3 versions') }],
   ],
   [{}, { links: [{ peer: 'a', unshared: ['b/*'] }] }, []],
@@ -260,7 +260,7 @@ test('the latest report on an offline node counts, but any report may show its r
   ])
 })
 
-test('an older release leads those who say so, and is no route to those who have lost it', () => {
+test('a node without a report leads those who say so, and is no route to those who have lost it', () => {
   const fleet = [
     report('n', [linked('old')]),
     report('a', [away('old', 1, { leads: true })]),
@@ -273,7 +273,7 @@ test('an older release leads those who say so, and is no route to those who have
   ])
 })
 
-test('peers of the pivot protocol and of older releases are shown with their lag', () => {
+test('peers of the pivot protocol are shown with their lag', () => {
   const lag = [
     { entries: 1, seconds: 5 },
     { entries: 2, seconds: 3, more: true },
@@ -290,29 +290,14 @@ test('peers of the pivot protocol and of older releases are shown with their lag
       keys: [],
     })),
   }
-  const { nodes, links } = judged(
-    { pivot },
-    { peers: [{ peer: 'old', linked: true, lag }] },
-    true,
-  ).overview
+  const { nodes, links } = judged({ pivot }).overview
   const behind = { state: 'linked', missing: 3, more: true, behindMs: 5000 }
   expect(nodes).toMatchObject([
-    ...[
-      { id: 'n' },
-      { id: 'old', ...behind },
-      { id: 'p1', ...behind, isLeader: false },
-      { id: 'p2', state: 'away' },
-    ],
+    ...[{ id: 'n' }, { id: 'p1', ...behind, isLeader: false }, { id: 'p2', state: 'away' }],
     ...[
       { id: 'q0', state: 'linked', isLeader: true },
       { id: 'q1', state: 'away' },
     ],
   ])
-  expect(links.map(String)).toEqual([
-    'n,old,true',
-    'n,p1,true',
-    'n,p2,false',
-    'n,q0,true',
-    'n,q1,false',
-  ])
+  expect(links.map(String)).toEqual(['n,p1,true', 'n,p2,false', 'n,q0,true', 'n,q1,false'])
 })

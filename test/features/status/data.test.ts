@@ -6,6 +6,7 @@ import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { ran } from '../../cli/scripted.ts'
 import { containing, logbook } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
+import { statusWith } from './diagnosed.ts'
 
 test('a counter is logged when it falls below 0 and listed until it rises, unlike a number that was set', async () => {
   const { logger, lines } = logbook()
@@ -75,10 +76,6 @@ test('a failed count of unshared entries is reported, and a node that shares eve
   expect(failed.mock.calls).toEqual([[new Error('EIO')]])
 })
 
-const statusWith = (sync: object, more: object = {}) => ({
-  ...{ id: 'n', url: 'u', version: '1', ready: true, seq: 1, uptimeMs: 0, ...more },
-  sync: { keys: ['a'], links: [], waiting: [], peers: [], withheld: 0, conflicts: 0, ...sync },
-})
 const traffic = (peer: string) => ({
   ...{ peer, days: [1, 1_500_000] },
   keys: [1, 4, 2, 3].map((n) => ({ key: `k${n}`, days: [n * 1000, 1000] })),

@@ -24,11 +24,37 @@ export interface Sketch {
 
 const NONE = { count: 0, named: [] }
 const SERVER = { ready: true, disk: 'ok', damagedCount: 0, accessErrors: [], deferred: 0 }
-const LINK = {
-  ...{ keys: [], unshared: [], refused: NONE },
-  ...{ oversized: NONE, unsupportedPaths: NONE, unaccepted: NONE },
-}
+const LINK = { keys: [], unshared: [], refused: NONE, unaccepted: NONE }
 const PEER = { recentLosses: 0, lateMs: 0, withheld: 0, lag: [] }
+
+/** Makes the status of a node `n` for the command to print, with nothing in the fields that a test leaves out. */
+export function statusWith(sync: object, more: object = {}) {
+  const { links = [] } = sync as Sketch['sync']
+  return {
+    ...SERVER,
+    id: 'n',
+    url: 'u',
+    version: '1',
+    seq: 1,
+    uptimeMs: 0,
+    overruled: [],
+    deviceConflicts: [],
+    fleet: [{ id: 'n', madeMs: 0, version: '1', peers: [] }],
+    ...more,
+    sync: {
+      keys: ['a'],
+      waiting: [],
+      peers: [],
+      clones: [],
+      traffic: [],
+      collection: {},
+      withheld: 0,
+      conflicts: 0,
+      ...sync,
+      links: links.map((link) => ({ ...LINK, ...link })),
+    },
+  }
+}
 
 /** Completes a sketch as its node would: asks the real parts for their findings. Its peers have found nothing. */
 export function diagnosed(sketch: Sketch): FleetStatus {
@@ -37,7 +63,7 @@ export function diagnosed(sketch: Sketch): FleetStatus {
   const list = (name: string) => (sketch[name] ?? []) as never
   const links = (sync.links ?? []).map((link) => over(LINK, link))
   const peers = (sync.peers ?? []).map((peer) => over(PEER, peer))
-  const usualSync = { nodeId: id, clones: [], waiting: [], withheld: 0 }
+  const usualSync = { nodeId: id, clones: [], outdated: [], waiting: [], withheld: 0 }
   const answers = [
     diagnoseServer(over({ ...SERVER, refusedWrites: NONE }, sketch), fleet[0]?.disk),
     diagnoseSync(over(usualSync, { ...sync, links, peers })),

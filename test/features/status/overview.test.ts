@@ -21,7 +21,7 @@ function judged(more: Partial<Sketch>, sync: Partial<Sketch['sync']> = {}) {
     ...more,
     sync: { withheld: 0, links: [], waiting: [], peers: [], ...sync },
   }
-  return verdictOf(diagnosed(status), NOW, String)
+  return verdictOf(diagnosed(status), String)
 }
 
 const redis = (state: 'full' | 'failed') => ({

@@ -49,7 +49,7 @@ async function office(count: number, isLimited: boolean) {
       fleet: head.sync.fleet.reports,
       sync: head.sync.status(),
     }
-    const { overview, items, isWell } = verdictOf(status, 0, String)
+    const { overview, items, isWell } = verdictOf(status, String)
     return {
       rows: overview.nodes.map((node) => `${node.id} ${groupOf(node)}`),
       items: items.map(({ kind, node, says }) => `${kind}: ${node} ${says}`),
@@ -132,7 +132,7 @@ test('a region’s row is not healthy while a Go follower of the region is offli
   const own = { id: 'north', version: '1', madeMs: 0, peers: [], findings: [] }
   const rowWith = (healthy: boolean) => {
     const pivot = { nodes: [{ address: 'till:8800', healthy, lastCheck: null }], leaders: [] }
-    return diagnoseRegion(own, [], { sync: { waiting: [], peers: [] }, pivot }).findings
+    return diagnoseRegion(own, [], { sync: { waiting: [] }, pivot }).findings
   }
   expect(rowWith(true)).toEqual([])
   expect(rowWith(false)).toMatchObject([{ says: 'till:8800 has just gone out of reach.' }])

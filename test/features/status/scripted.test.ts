@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ran } from '../../cli/scripted.ts'
-import { diagnosed } from './diagnosed.ts'
+import { diagnosed, statusWith } from './diagnosed.ts'
 
 const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`
 
@@ -13,18 +13,8 @@ describe('status', () => {
   })
   const link = { peer: 'a', open: true, refused: { count: 0 } }
   const known = { peer: 'a', linked: true, durable: true, sinceMs: 1000, lag: [], withheld: 0 }
-  const statusWith = (sync: object, more: object = {}) => ({
-    ...{ id: 'n', url: 'u', version: '1', ready: true, seq: 1, uptimeMs: 3_725_000, ...more },
-    sync: {
-      keys: ['a', 'b'],
-      links: [],
-      waiting: [],
-      peers: [],
-      withheld: 0,
-      conflicts: 0,
-      ...sync,
-    },
-  })
+  const sharingTwo = (sync: object, more: object = {}) =>
+    statusWith({ keys: ['a', 'b'], ...sync }, { uptimeMs: 3_725_000, ...more })
   const oldest = 'the oldest written 1 d 1 h ago'
   const pivotKey = (key: string, entries: number) => ({
     key,
@@ -73,18 +63,14 @@ describe('status', () => {
         links: [
           {
             ...{ ...link, repairing: { key: 'k', done: 1, total: 2 }, refused: { count: 1 } },
-            ...{
-              oversized: { count: 2 },
-              unsupportedPaths: { count: 3 },
-              unaccepted: { count: 4 },
-            },
+            unaccepted: { count: 4 },
           },
         ],
       },
       {},
       [
         'not taken | 4 versions, by a',
-        'peer | a | open, repairing k: 1 of 2, 1 version of it withheld, 1 entry refused, 2 entries too large for its version, 3 paths that its version does not take',
+        'peer | a | open, repairing k: 1 of 2, 1 version of it withheld, 1 entry refused',
       ],
     ],
     [
@@ -154,13 +140,13 @@ describe('status', () => {
       ['and 2 more; see --json'],
     ],
   ])('ends with what is special: %#', async (sync, more, expected) => {
-    const { lines } = await ran('status', statusWith(sync, more))
+    const { lines } = await ran('status', sharingTwo(sync, more))
     expect(lines.slice(-expected.length)).toEqual(expected)
   })
 
   test('lists at most twenty items', async () => {
     const peers = Array.from({ length: 22 }, (_, n) => ({ ...known, peer: `p${n}`, withheld: 1 }))
-    const { lines } = await ran('status --check', diagnosed(statusWith({ peers })))
+    const { lines } = await ran('status --check', diagnosed(sharingTwo({ peers })))
     expect([lines.length, lines.at(-1)]).toEqual([42, 'and 2 more'])
   })
 })

@@ -40,7 +40,7 @@ const office = (oban: Partial<PeerReport>, more: Partial<NodeReport> = {}) =>
     report('oban', [], more),
   ])
 
-const judge = (given: Sketch) => verdictOf(diagnosed(given), NOW, (ms) => `-${spanOf(NOW - ms)}`)
+const judge = (given: Sketch) => verdictOf(diagnosed(given), (ms) => `-${spanOf(NOW - ms)}`)
 const sentences = (given: Sketch) =>
   judge(given).items.map(({ kind, urgency, node = '', says, action }) => {
     return `${urgency} ${kind}: ${node} ${says} [${action}]`
@@ -246,7 +246,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
           { node: 'ayr', state: 'knows' },
           { node: 'bute', state: 'unaware' },
           { node: 'oban', state: 'refuses' },
-          { node: 'wick', state: 'outdated' },
+          { node: 'wick', state: 'refuses' },
         ],
       },
     }),
@@ -256,14 +256,19 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     ],
   ],
   [
-    'versions that fit no frame',
-    withSync({ links: [{ peer: 'old', oversized: { count: 1 } }] }),
-    ['later undeliverable:  1 version can’t be delivered. [See which]'],
+    'invalid versions of a peer',
+    withSync({ links: [{ peer: 'ayr', refused: { count: 3 } }] }),
+    ['later undeliverable:  3 versions can’t be delivered. [See which]'],
   ],
   [
-    'paths that an older peer does not take',
-    withSync({ links: [{ peer: 'old', unsupportedPaths: { count: 3 } }] }),
-    ['later undeliverable:  3 versions can’t be delivered. [See which]'],
+    'a refused peer, which is not also reported as away',
+    {
+      ...office({ linked: false }),
+      sync: { waiting: [], outdated: [{ peer: 'oban' }] },
+    },
+    [
+      'now outdated: oban runs Skerry 0.6.0 or older, so office refuses to link with it. [What to do]',
+    ],
   ],
   [
     'refused writes that clients keep',
@@ -491,7 +496,7 @@ test.each([
   [FIRST_REPORT_MS, '1 thing to look into, none urgent'],
 ])('a node without a report %d ms after it linked is not healthy', (ms, headline) => {
   const fleet = [report('office', [peer('ayr', { sinceMs: NOW - ms })], { findings: [] })]
-  const verdict = verdictOf(status(fleet) as never, NOW, String)
+  const verdict = verdictOf(status(fleet) as never, String)
   expect(verdict).toMatchObject({ headline, isWell: false })
   expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 not known.')
 })
@@ -515,27 +520,9 @@ test('advice to forget, drop, delete or restore names its condition', () => {
   for (const { advice } of risky) expect(advice).toMatch(/\b(only (if|where)|if they were)\b/i)
 })
 
-test('an older node that reports no findings is judged by the rest of its report', () => {
-  const old = status([])
-  const sync = {
-    ...old.sync,
-    peers: [
-      { peer: 'ayr', linked: true, forgotten: false, sinceMs: 5, lag: [] },
-      { peer: 'gone', linked: false, forgotten: true, sinceMs: 5, lag: [] },
-      { peer: 'oban', linked: false, forgotten: false, sinceMs: 5, lag: [] },
-    ],
-  }
-  const { nodes } = overviewOf({ ...old, sync } as never, NOW)
-  expect(nodes.map(({ id, state, sinceMs }) => [id, state, sinceMs])).toEqual([
-    ['office', 'linked', undefined],
-    ['ayr', 'linked', 5],
-    ['oban', 'away', undefined],
-  ])
-})
-
-test('nodes behind an older peer that sends no reports are still listed', () => {
+test('nodes behind a peer without a report are still listed', () => {
   const fleet = [report('office', [peer('old')]), report('bute', [peer('old', { leads: true })])]
-  const { nodes, links } = overviewOf(status(fleet) as never, NOW)
+  const { nodes, links } = overviewOf(status(fleet) as never)
   expect(nodes.map(({ id, state, via }) => [id, state, via])).toEqual([
     ['office', 'linked', undefined],
     ['bute', 'linked', 'old'],

@@ -5,7 +5,6 @@ import { Parts, reaches } from '../../../src/features/users/places.ts'
 import { Receiver } from '../../../src/features/users/receiver.ts'
 import { isTlsOrLoopback } from '../../../src/features/users/server/lists.ts'
 import { alone } from '../../sync/alone.ts'
-import { HandPeer, hello, streamFrom } from '../../sync/hand.ts'
 import { Loop, loopNode } from '../../sync/loop.ts'
 
 const LIST = { roles: { driver: [] }, people: [{ at: ['north/*'], roles: ['driver'] }] }
@@ -80,7 +79,7 @@ test('a list from a peer that is not the leader ends its link, and is not accept
   node.sync.use(
     new Receiver(node.sync, { stored, isPrivate: () => true, changed: nothing, failed: nothing }),
   )
-  const peer = await linked({ features: ['people'] })
+  const peer = await linked()
   await peer.say({ kind: 'people', digest: 'd', list: '{}', ageMs: undefined, fault: undefined })
   expect([peer.bye, lists]).toEqual(['SKERRY_LINK_PROTOCOL', []])
 })
@@ -108,35 +107,3 @@ test.each([
 ])('the address %s is private without a secret: %s', (address, expected) => {
   expect(isTlsOrLoopback(address)).toBe(expected)
 })
-
-test.each([
-  ['set-keys', 'staff:keys'],
-  ['publish', '"publish"'],
-  ['team-roles', 'editor:1000'],
-])(
-  'a follower without the feature %s gets no %s, for which it would refuse the whole list',
-  async (feature, text) => {
-    const loop = new Loop()
-    const office = await loopNode(loop, 'office', { keys: ['users/*'] })
-    const accept = office.sync.accept.bind(office.sync)
-    office.sync.accept = (channel) => accept(channel, { place: 'north' })
-    const names = Array.from({ length: 1001 }, (_, n) => `editor:${n}`)
-    const permissions = [{ where: { 'staff:keys': { has: 'ada' } } }, { verbs: ['publish'] }]
-    const roles = Object.fromEntries(names.map((name) => [name, permissions]))
-    const parts = new Parts({ roles, people: [{ at: ['**'], roles: names }] }, office.env.hash)
-    const source = { parts: () => parts, asOfMs: () => undefined, failed: () => undefined }
-    office.sync.use(new Handout(office.sync.context, source))
-    const isSentWith = async (...features: string[]) => {
-      const peer = new HandPeer(loop, office)
-      await peer.say(
-        { ...hello, features: ['people', 'conditions', ...features] },
-        { kind: 'resume', positions: [undefined] },
-        streamFrom(0, true),
-      )
-      await peer.say({ kind: 'people-held', digest: '', wants: true, fault: undefined })
-      await peer.hangUp()
-      return peer.all('people')[0]!.list!.includes(text)
-    }
-    expect([await isSentWith(), await isSentWith(feature)]).toEqual([false, true])
-  },
-)

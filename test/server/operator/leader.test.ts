@@ -1,11 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { ServerOptions } from '../../../src/index.ts'
 import type { Logger } from '../../../src/server/log.ts'
 import { directory } from '../directory.ts'
 import { failure, runningNode, sharedNode } from '../running.ts'
-import { releasedBuild } from '../../released/builds.ts'
 
 /** A file with a secret that nodes share. */
 async function sealed(): Promise<Pick<ServerOptions, 'secretFile'>> {
@@ -37,24 +36,6 @@ test("both sides log a leader's announced move, and its withdrawal", async () =>
   const known = 'the node knows where this leader will be'
   expect(above.lines).toEqual(['linked', known, known])
   expect(below.lines).toEqual(['linked', 'the leader will move', 'the leader stays where it is'])
-})
-
-test('a follower of release 0.1.0 keeps syncing while its leader announces a move, and is listed as outdated', async () => {
-  const released = await releasedBuild()
-  const secret = await sealed()
-  const { lines, logger } = listening()
-  const office = await runningNode({ ...secret, id: 'office', logger })
-  const options = { ...secret, port: 0, memory: true, id: 'old', leader: office.url }
-  const old = await released.createServer(options)
-  onTestFinished(() => old.close())
-  await old.listen()
-  await expect.poll(() => lines).toEqual(['linked'])
-  await say(office.url, { movesTo: 'http://127.0.0.1:1' })
-  expect(office.status().sync.relocation?.nodes).toEqual([{ node: 'old', state: 'outdated' }])
-  await office.state.set('prices/1', 1)
-  await expect.poll(() => old.state.get('prices/1')).toMatchObject({ data: 1 })
-  // A frame that it does not know would have ended the link.
-  expect(lines).toEqual(['linked'])
 })
 
 const emptyNode = sharedNode()

@@ -126,7 +126,6 @@ test('damaged entries, and entries that a link holds back, are shown only to the
     damaged: ['own/a', path],
     unaccepted: { count: 2, named: [path, 'own/a'] },
     refused: { count: 2, named: [{ path, why }] },
-    oversized: { count: 1, named: [{ path: 'own/a', bytes: 1 }] },
   })
   expect(redactedStatus(status(PATH, SECRET), reader)).toEqual(status('(hidden)', '(hidden)'))
 })

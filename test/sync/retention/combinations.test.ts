@@ -43,14 +43,6 @@ const EVENTS: Record<keyof typeof OUTCOMES, (setup: Setup) => Promise<unknown>> 
     await scene.office.sync.recover({ from: 'shop' })
   },
   'leader on an empty disk': ({ scene }) => scene.start('office', { engine: disk() }),
-  'leader of a release without eviction': async ({ scene }) => {
-    // Such a release does not read this record.
-    await scene.office.store.saveNotes([{ name: 'evicted by/shop' }])
-    scene.intercept('hello', ({ features }) => ({
-      features: features!.filter((name) => name !== 'evict' && name !== 'recover'),
-    }))
-    return scene.start('office')
-  },
   'follower rolled back': ({ scene, options, snapshot }) =>
     scene.startShop({ ...options, engine: snapshot }),
   'follower on an empty disk': ({ scene, options }) =>

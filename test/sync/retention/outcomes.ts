@@ -26,7 +26,6 @@ export const OUTCOMES = {
     evicted: 'A / A, began-empty, lacks-evicted',
     'two-way': 'a b / a b, began-empty',
   },
-  'leader of a release without eviction': { ...INTACT, evicted: 'A b / A, evict' },
   'follower rolled back': INTACT,
   'follower on an empty disk': INTACT,
   'follower replaced under a new id': { ...INTACT, pushed: 'A b / A' },

@@ -16,12 +16,12 @@ const inUtc = (ms: number): string =>
 export function diagnoseRegion(
   own: NodeReport,
   others: readonly NodeReport[],
-  unreported: Pick<FleetStatus, 'sync' | 'pivot'> = { sync: { waiting: [], peers: [] } },
+  unreported: Pick<FleetStatus, 'sync' | 'pivot'> = { sync: { waiting: [] } },
 ): Diagnosis {
-  const { id, version, madeMs, findings = [], onlyHere = [] } = own
+  const { id, findings = [], onlyHere = [] } = own
   // The leader judges the region's own disk by its report.
   const fleet = [{ ...own, disk: undefined, findings: [], onlyHere: [] }, ...others]
-  const verdict = verdictOf({ ...unreported, id, version, fleet }, madeMs, inUtc)
+  const verdict = verdictOf({ ...unreported, id, fleet }, inUtc)
   const advice = `The status of ${id} has more.`
   const found = verdict.items.map(({ from, command, action: _, ...item }): Finding => {
     // Omit the commands of other nodes: the leader would advise running them at the region.

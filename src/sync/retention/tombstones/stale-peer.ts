@@ -50,7 +50,7 @@ export class StaleKeys {
    * Records that a node has learned of the purged tombstones under `key`. Its changes after sequence number `seq` are
    * trusted again.
    * @param timestamp the time up to which the node knows of purged tombstones. The call does nothing if newer ones
-   * were purged since. Older releases omit it.
+   * were purged since.
    */
   end(key: string, seq: number, timestamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)

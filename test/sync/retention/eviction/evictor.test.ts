@@ -96,24 +96,6 @@ test('nothing is evicted while a Go node follows', async () => {
   expect(scene.eviction.obstacle).toContain('go-till')
 })
 
-test('a leader that is downgraded stops eviction, and its evicted entries are reported', async () => {
-  const events: string[] = []
-  const scene = await EvictionScene.open({}, { onEvent: ({ type }) => events.push(type) })
-  await put(scene.shop, 'sales/1', 1)
-  await scene.pass()
-  await scene.start('office')
-  expect(events).not.toContain('evicted-unprotected')
-
-  scene.intercept('hello', ({ features }) => ({
-    features: features!.filter((name) => name !== 'evict'),
-  }))
-  await scene.start('office')
-  await put(scene.shop, 'sales/2', 1)
-  await scene.pass()
-  expect(await salesAt(scene.shop)).toEqual(['sales/2'])
-  expect(events).toContain('evicted-unprotected')
-})
-
 test('a confirmation that answers another request evicts nothing', async () => {
   const scene = await EvictionScene.open()
   const answers = scene.intercept('confirmed', ({ id }) => ({ id: id + 1 }))

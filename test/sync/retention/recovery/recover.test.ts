@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { MemoryEngine } from '../../../../src/store/memory.ts'
 import { diagnoseSync } from '../../../../src/sync/findings.ts'
-import { FEATURES } from '../../../../src/sync/protocol/messages.ts'
 import { disk } from '../../absence.ts'
 import { alone, entry } from '../../alone.ts'
 import { Chain, directions, restored } from '../../chain.ts'
@@ -123,8 +122,7 @@ test('a recovery says why it cannot use a node', async () => {
   await expect(node.sync.recover({ from: 'peer' })).rejects.toMatchObject({
     code: 'SKERRY_PEER_UNKNOWN',
   })
-  const peer = await linked({ features: ['mirror'] })
-  await expect(node.sync.recover({ from: 'peer' })).rejects.toThrow('before 0.4.0')
+  const peer = await linked()
   await peer.say({ kind: 'bye', code: 'SKERRY_LINK_CLOSED', message: '' })
   await expect(node.sync.recover({ from: 'peer' })).rejects.toThrow('is not linked')
 })
@@ -149,7 +147,7 @@ test('a follower can neither change pulled entries by an unrequested answer, nor
   } as const
   for (const message of [answer, request]) {
     const { node, linked } = await alone()
-    const peer = await linked({ keys: [], offer, features: [...FEATURES] })
+    const peer = await linked({ keys: [], offer })
     await peer.say(message)
     expect([peer.all('bye')[0]?.code, await node.store.read('users/1')]).toEqual([
       'SKERRY_LINK_PROTOCOL',

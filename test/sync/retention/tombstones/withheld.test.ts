@@ -14,13 +14,13 @@ async function withhold({ store }: LoopNode, peer: string, ...paths: string[]): 
 
 test('a count of withheld versions is logged when it grows and when it ends, not for each link', async () => {
   const { node, linked, hold, told } = await alone()
-  let peer = await linked({ features: ['withheld'] })
+  let peer = await linked()
   const settle = async (count: number) => {
     await peer.say({ kind: 'withheld', count, named: [] })
     await hold(10_000, peer)
   }
   await withhold(node, 'peer', 'users/1', 'users/2').then(() => settle(2))
-  peer = await linked({ features: ['withheld'] })
+  peer = await linked()
   await settle(2)
   await node.store.resolveWithheld(['users/1'], 'drop').then(() => settle(1))
   await node.store.resolveWithheld(['users/2'], 'drop').then(() => settle(0))
@@ -33,7 +33,7 @@ test('a count of withheld versions is logged when it grows and when it ends, not
 
 test('a peer learns within a minute that its withheld versions have changed, even if their number has not', async () => {
   const { node, linked, hold } = await alone()
-  const peer = await linked({ features: ['withheld'] })
+  const peer = await linked()
   await withhold(node, 'peer', 'users/1').then(() => withhold(node, 'other', 'users/9'))
   await hold(10_000, peer)
   await node.store.resolveWithheld(['users/1'], 'drop')
@@ -62,7 +62,7 @@ test('a peer is not notified of purged deletes that it has acknowledged', async 
 test("a peer's GC horizon is not adopted for a pattern that is only sent to that peer", async () => {
   const { node, inStep } = await alone()
   const offer = { sends: [], takes: ['users/*'], follows: [] }
-  const peer = await inStep({ keys: [], features: [], offer })
+  const peer = await inStep({ keys: [], offer })
   await peer.say({ kind: 'horizon', key: 0, stamp: 10n })
   expect(node.store.horizons()).toMatchObject([{ stamp: 0n }])
   expect(peer.all('settled').at(-1)).toMatchObject({ stamp: 10n })
@@ -71,20 +71,19 @@ test("a peer's GC horizon is not adopted for a pattern that is only sent to that
 test.each([
   ['doubts it', {}, ['users/before', 'users/theirs']],
   ['does not doubt it', { doubts: false }, undefined],
-  ['is too old', { features: [] }, undefined],
   ['may have dropped a huge entry', { data: `"${'x'.repeat(2 ** 22 - 1)}"` }, undefined],
 ])(
   'a repair lists the entries that a peer once had only where that is needed and safe: the peer %s',
   async (_, given, paths) => {
-    const { features, doubts, data } = { features: ['had'], doubts: true, data: '1', ...given }
-    const { loop, node, inStep, write } = await alone()
+    const { doubts, data } = { doubts: true, data: '1', ...given }
+    const { loop, node, inStep, write } = await alone({ partsFrom: 2 ** 23 })
     const first = await inStep()
     await write(['users/before'], data)
     const { epoch, run, seq } = node.store
     await first.say({ kind: 'changes', since: 0, upTo: 1, entries: [entry('users/theirs')] })
     await first.hangUp().then(() => write(['users/after']))
     const peer = new HandPeer(loop, node)
-    await peer.say({ ...hello, features }, { kind: 'resume', positions: [{ epoch, run, seq }] })
+    await peer.say(hello, { kind: 'resume', positions: [{ epoch, run, seq }] })
     await peer.say({
       kind: 'stream',
       start: 1,

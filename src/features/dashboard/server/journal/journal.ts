@@ -89,7 +89,7 @@ export class Journal {
     this.#isRecording = status.leads
     this.#isWritable = (status.disk ?? 'ok') === 'ok'
     if (!status.leads) return
-    const overview = overviewOf(status, nowMs)
+    const overview = overviewOf(status)
     this.incidents.observe(overview)
     this.samples.observe(overview, status.events?.puts.acknowledged ?? 0)
     this.conflicts.dropOld(nowMs)
