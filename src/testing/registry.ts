@@ -21,8 +21,6 @@ export interface RegistrySuiteOptions {
   readonly test: (name: string, body: () => Promise<void>) => void
   /** Creates the registry for one test. */
   readonly create: () => Promise<RegistryUnderTest>
-  /** Also checks that the checkpoint of a released key is refused. Recommended; default false. */
-  readonly releasedKeys?: boolean | undefined
 }
 
 type Scenario = (name: string, body: (registry: Registry, other: Registry) => Promise<void>) => void
@@ -37,7 +35,7 @@ const everySlot = Array.from({ length: SLOTS }, (_, slot) => slot)
  * @example
  * registrySuite({ test, create: async () => ({ registry: new MyRegistry(await emptyDatabase()) }) })
  */
-export function registrySuite({ test, create, releasedKeys = false }: RegistrySuiteOptions): void {
+export function registrySuite({ test, create }: RegistrySuiteOptions): void {
   const scenario: Scenario = (name, body) => {
     test(name, async () => {
       const { registry, other = registry } = await create()
@@ -50,7 +48,7 @@ export function registrySuite({ test, create, releasedKeys = false }: RegistrySu
     })
   }
   for (const part of [memberTests, leaderTests, keyTests, rightTests, processTests]) {
-    part(scenario, releasedKeys)
+    part(scenario)
   }
 }
 
@@ -159,7 +157,7 @@ function leaderTests(scenario: Scenario): void {
   )
 }
 
-function keyTests(scenario: Scenario, releasedKeys: boolean): void {
+function keyTests(scenario: Scenario): void {
   scenario('keys are sets by slot, of any strings', async (registry) => {
     const odd = ['', 'a b', 'é\u0000\n', '{x}:*', '🏝️']
     assert.equal(await registry.addKeys(new Map([[0, odd]]).set(3, ['z'])), 6)
@@ -198,7 +196,7 @@ function keyTests(scenario: Scenario, releasedKeys: boolean): void {
       assert.equal(await registry.saveCheckpoint('s3', right, late), 'unknown')
       assert.equal(await registry.checkpoint('k'), '1')
       await registry.removeKeys(new Map([[1, ['k']]]))
-      if (releasedKeys) assert.equal(await registry.saveCheckpoint('s1', right, late), 'moved')
+      assert.equal(await registry.saveCheckpoint('s1', right, late), 'moved')
       assert.equal(await registry.checkpoint('k'), undefined)
     },
   )

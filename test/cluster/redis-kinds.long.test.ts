@@ -77,7 +77,7 @@ describe('Redis Cluster', () => {
   }, 60_000)
   afterAll(() => kind?.stop())
 
-  registrySuite({ releasedKeys: true, test, create: async () => opened(kind.options) })
+  registrySuite({ test, create: async () => opened(kind.options) })
 
   test('a node joins by an address that names several hosts', async () => {
     const registry = `redis+cluster://${kind.options.cluster!.join()}`
@@ -109,7 +109,7 @@ describe('TLS', () => {
   })
   afterAll(() => kind?.stop())
 
-  registrySuite({ releasedKeys: true, test, create: async () => opened(kind!.options) })
+  registrySuite({ test, create: async () => opened(kind!.options) })
 
   test('the registry is spoken to in private, and a stranger is refused', async () => {
     const { url, tls } = kind!.options
@@ -134,7 +134,7 @@ describe('Sentinel', () => {
   }, 60_000)
   afterAll(() => kind?.stop())
 
-  registrySuite({ releasedKeys: true, test, create: async () => opened(kind.options) })
+  registrySuite({ test, create: async () => opened(kind.options) })
 
   test('after a failover the cluster goes on with the new master', async () => {
     const [master, replica] = kind.servers

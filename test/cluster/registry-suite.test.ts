@@ -13,13 +13,9 @@ async function create() {
   return { registry }
 }
 
-function checkpointTest(releasedKeys?: boolean): Promise<void> {
+test('the suite fails a registry that accepts the checkpoint of a released key', async () => {
   const tests = new Map<string, () => Promise<void>>()
-  registrySuite({ test: (name, body) => tests.set(name, body), create, releasedKeys })
-  return [...tests].find(([name]) => name.startsWith('checkpoints'))![1]()
-}
-
-test('the suite checks released keys only on request', async () => {
-  await checkpointTest()
-  await expect(checkpointTest(true)).rejects.toMatchObject({ actual: 'done', expected: 'moved' })
+  registrySuite({ test: (name, body) => tests.set(name, body), create })
+  const [, body] = [...tests].find(([name]) => name.startsWith('checkpoints'))!
+  await expect(body()).rejects.toMatchObject({ actual: 'done', expected: 'moved' })
 })

@@ -22,7 +22,7 @@ export const commandErrors = {
   CONSUMERS_ABSENT: {
     status: 404,
     message: (url: string) =>
-      `the node at ${excerpt(url)} keeps no events, or has version 0.7.0 or older; name another with --url, or start it with --replication-factor`,
+      `the node at ${excerpt(url)} keeps no events; name another with --url, or start it with --replication-factor`,
   },
   ACCOUNTS_ABSENT: {
     status: 404,
