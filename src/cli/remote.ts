@@ -40,6 +40,9 @@ export interface RemoteFeature {
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
+/** No response names a node's release. Nodes that have this route read every query and import as this one does. */
+const RECENT_ROUTE = '/_skerry/devices'
+
 const DEFAULT_TIMEOUT_MS = 30_000
 
 const TOO_LATE = 'it took too long to answer; --timeout-ms sets how long to wait'
@@ -77,7 +80,7 @@ export class Remote {
   readonly token: string | undefined
   readonly #timeoutMs: number
   readonly #feature: RemoteFeature | undefined
-  /** True once a server has proved to be a Skerry node despite omitting the `x-skerry-node` header, as 0.1 does. */
+  /** True once a server has proved to be a Skerry node although a proxy drops its `x-skerry-node` header. */
   #lacksNodeHeader = false
 
   /**
@@ -127,6 +130,15 @@ export class Remote {
       yield page
       after = (JSON.parse(page) as { next?: string | number }).next?.toString()
     } while (after !== undefined)
+  }
+
+  /**
+   * Refuses a node that would ignore parts of a request, such as a condition, and so list or change too much.
+   * @throws SKERRY_NODE_TOO_OLD, and as {@link ask} does
+   */
+  async assertRecent(): Promise<void> {
+    const document = await this.text('GET', '/openapi.json')
+    if (!document.includes(`"${RECENT_ROUTE}"`)) throw skerryError('NODE_TOO_OLD', this.url)
   }
 
   /**

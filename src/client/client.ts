@@ -33,14 +33,14 @@ import { readTimeMistake } from '../core/query/milliseconds.ts'
 import type { Mistake } from '../core/strictness.ts'
 import { Connection, retryDelayMs } from './connection.ts'
 import { type Entry, timestampOf } from './entry.ts'
-import { type ClientError, clientError, errorIn } from './error.ts'
+import { blocksConnection, type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
-import { answerIn, explained, targetFor, DEVICE_READS, type DeviceReads } from './find.ts'
+import { answerIn, targetFor, DEVICE_READS, type DeviceReads } from './find.ts'
 import { Identity, NO_TOKEN, type UserChange, type UserHandle, type UserScope } from './identity.ts'
 import {
   type Addresses,
-  type AnyClientOptions,
+  type ClientOptions,
   keptTargetsOf,
   resolveClientOptions,
 } from './options.ts'
@@ -105,7 +105,7 @@ export class Client {
    * Creates a client. Applications call {@link connect} instead.
    * @param platform internal: the simulator's clocks, timers and network
    */
-  constructor(url: Addresses, options: AnyClientOptions, platform: Platform = system) {
+  constructor(url: Addresses, options: ClientOptions, platform: Platform = system) {
     const resolved = resolveClientOptions(url, options, platform)
     this.#platform = platform
     this.#urls = resolved.urls
@@ -154,7 +154,7 @@ export class Client {
         isConnected: () => this.#hello !== undefined,
         isReauthenticating: () => this.#connection.isReauthenticating,
         isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
-        read: (fields, target) => this.#ask(identity.current!, fields, target),
+        read: (fields) => this.#ask(identity.current!, fields),
         reconnect: () => this.#connection.renew(),
         erased: () => this.#erased(),
       })
@@ -198,11 +198,11 @@ export class Client {
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
     this.#assertOpen()
-    const [call, typed] = [++this.#signIns, credentials.name]
+    const call = ++this.#signIns
     const [signedIn, tokens, answers] = await signInAtAll(this.#platform, this.#urls, credentials)
     this.#assertOpen()
     const [lastCall, lastName] = this.#lastSignIn
-    const { name = typed } = signedIn
+    const { name } = signedIn
     if (call > lastCall) this.#lastSignIn = [call, name]
     else if (name !== lastName) throw clientError('USER_CHANGED')
     this.#connection.use(tokens, answers)
@@ -297,7 +297,7 @@ export class Client {
     const scope = this.#scope()
     assertText(target)
     if (this.#offline) return this.#offline.count(scope, target)
-    return JSON.parse(await this.#ask(scope, readRequest('list', target), target)) as Count
+    return JSON.parse(await this.#ask(scope, readRequest('list', target))) as Count
   }
 
   /**
@@ -365,12 +365,7 @@ export class Client {
     }
     const hasCondition = drafts.some(isConditional)
     if (!hasCondition) this.#placeholders.assertAllowed(drafts)
-    const send = (checked: readonly Draft[]): Promise<Written[]> => {
-      const needsBatches = drafts.length > 1 || drafts[0]!.op === 'add' || hasCondition
-      if (needsBatches && this.#hello && !this.#hello.batches)
-        throw clientError('BATCH_UNSUPPORTED')
-      return sendWrites(this.#requests, scope, checked, options)
-    }
+    const send = (checked: readonly Draft[]) => sendWrites(this.#requests, scope, checked, options)
     if (this.#offline === undefined) return send(drafts)
     return hasCondition
       ? this.#offline.writeChecked(scope, drafts, send)
@@ -468,7 +463,6 @@ export class Client {
    */
   async applied(path: string, report: Applied = {}): Promise<void> {
     const scope = this.#scope()
-    if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
     const seen = this.#watches.get(path)?.value as Entry | undefined
     const data = { ...report, version: (report.version ?? (seen && timestampOf(seen)))?.toString() }
     await this.#requests.ask(scope, appliedRequest(path, data), false)
@@ -614,7 +608,7 @@ export class Client {
       if (this.#offline?.keyError) await this.#offline.unsent()
       const { online, lastError } = this.sync.state
       const isPending = scope.state === 'pending'
-      if (!online && !isPending && lastError?.status === 401) throw lastError
+      if (!online && !isPending && blocksConnection(lastError)) throw lastError
       if (!online || isPending) await changed()
       else if ((await this.#offline?.catchUp(changed)) !== false) break
     }
@@ -637,20 +631,15 @@ export class Client {
     const found =
       this.#offline && (op === 'list' || !isGlob(target))
         ? await this.#offline.read(scope, target)
-        : answerIn(
-            target,
-            await this.#ask(scope, readRequest(isGlob(target) ? op : 'get', target), target),
-          )
+        : answerIn(target, await this.#ask(scope, readRequest(isGlob(target) ? op : 'get', target)))
     found.forEach(serializable)
     if (scope.state === 'current') this.#placeholders.read(found)
     return found
   }
 
-  #ask(scope: UserScope, fields: string, target: string): Promise<string> {
+  #ask(scope: UserScope, fields: string): Promise<string> {
     this.#assertOpen()
-    return this.#requests.ask(scope, fields, true).catch((error: ClientError) => {
-      throw explained(error, target, this.#hello)
-    })
+    return this.#requests.ask(scope, fields, true)
   }
 
   async #write(draft: Draft, options?: WriteOptions): Promise<Written> {
@@ -664,7 +653,7 @@ export class Client {
     if (state === 'pending') return undefined
     const { endpoint } = this.#connection
     const { lastError } = this.sync.state
-    if (!endpoint && lastError?.status === 401) throw lastError
+    if (!endpoint && blocksConnection(lastError)) throw lastError
     return state === 'current' ? endpoint : undefined
   }
 
@@ -781,9 +770,11 @@ export class Client {
     if (reason) this.#identity.unreached()
   }
 
-  /** Fails pending requests and watches after the node rejects the access token. Queued writes are kept. */
+  /** Fails pending requests and watches after a refusal of the token or of a version. Queued writes are kept. */
   #refused(reason: ClientError): void {
     this.sync.change({ lastError: reason })
+    // Offline mode goes on from the device until the node or the app is upgraded.
+    if (this.#offline && reason.status === 426) return
     this.#requests.close(reason)
     for (const shared of this.#watchesById.values()) {
       // In offline mode, keep showing the device's data and local writes.
@@ -811,7 +802,7 @@ export class Client {
 
   /** Reports the error of a watch. If the node was full, asks again until it has room, and reports only the first. */
   #watchFailed(shared: SharedWatch, fields: ReadonlyMap<string, string>): void {
-    const error = explained(errorIn(fields.get('error')!), shared.pattern, this.#hello)
+    const error = errorIn(fields.get('error')!)
     if (!fields.has('retry')) return shared.fail(error)
     // With a version, the node's first answer would end the failure before the list is loaded.
     shared.forget()

@@ -1,5 +1,7 @@
-import { isGreeting } from '../core/protocol/greeting.ts'
+import { type Hello, helloIn, isGreeting, PROTOCOL_QUERY } from '../core/protocol/greeting.ts'
+import { type ClientError, clientError } from './error.ts'
 import { isReactNative, type Platform, type SocketClass, type SocketLike } from './platform.ts'
+import { httpUrlOf } from './url.ts'
 
 export const CONNECT_TIMEOUT_MS = 10_000
 
@@ -23,23 +25,23 @@ export interface Dialed {
   readonly socket: SocketLike
   readonly url: string
   readonly token: string | undefined
-  /** The node's first message. */
-  readonly greeting: string
+  readonly hello: Hello
 }
 
 /**
- * Opens a socket to the first of the nodes that answers. Returns a function that cancels the attempt.
- * @param done called once, with undefined if no node answers
+ * Opens a socket to the first of the nodes that answers and is not too old. Returns a function that cancels the attempt.
+ * @param done called once, with undefined if there is no such node, and then with the error for one that is too old
  */
 export function dial(
   target: DialTarget,
   tokens: Tokens,
-  done: (dialed: Dialed | undefined) => void,
+  done: (dialed: Dialed | undefined, tooOld?: ClientError) => void,
 ): () => void {
   const { after } = target.platform
   const waiting = [...target.urls]
   const timeouts = new Map<SocketLike, () => void>()
   let cancelNext: (() => void) | undefined
+  let tooOld: ClientError | undefined
   const release = (socket: SocketLike): boolean => {
     timeouts.get(socket)?.()
     return timeouts.delete(socket)
@@ -51,7 +53,7 @@ export function dial(
   const next = (): void => {
     cancelNext?.()
     const url = waiting.shift()
-    if (url === undefined) return timeouts.size === 0 ? done(undefined) : undefined
+    if (url === undefined) return timeouts.size === 0 ? done(undefined, tooOld) : undefined
     const token = tokens(url)
     const socket = open(target, url, token)
     if (!socket || waiting.length > 0) cancelNext = after(socket ? HEAD_START_MS : 0, next)
@@ -68,9 +70,14 @@ export function dial(
       if (!timeouts.has(socket)) return
       const greeting = String((event as { data: unknown }).data)
       if (!isGreeting(greeting)) return failed()
+      const hello = helloIn(greeting)
+      if (!hello) {
+        tooOld ??= clientError('NODE_TOO_OLD', httpUrlOf(url))
+        return failed()
+      }
       release(socket)
       giveUp()
-      done({ socket, url, token, greeting })
+      done({ socket, url, token, hello })
     })
   }
   next()
@@ -88,8 +95,8 @@ function open(
   const protocols = offered === undefined ? [] : ['bearer', offered]
   try {
     // React Native warns of the options below, which are for the package `ws`.
-    if (isReactNative(platform.globals)) return new WebSocket(url, protocols)
-    return new WebSocket(url, protocols, {
+    if (isReactNative(platform.globals)) return new WebSocket(url + PROTOCOL_QUERY, protocols)
+    return new WebSocket(url + PROTOCOL_QUERY, protocols, {
       maxPayload: MAX_MESSAGE_BYTES,
       // Masks keep browser scripts from forging HTTP requests. This JSON has no raw line ends, so a
       // mask would only cost time.

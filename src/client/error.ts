@@ -11,11 +11,11 @@ export interface Refusal {
   readonly code: string
   readonly status: number
   readonly message: string
-  /** Tells apart some errors of one code, such as `token-expired`. Nodes up to 0.5.0 send none. */
+  /** Tells apart some errors of one code, such as `token-expired`. */
   readonly reason?: string
-  /** The index of the write that has failed a batch, from 0. Nodes up to 0.6.0 send none. */
+  /** The index of the write that has failed a batch, from 0. */
   readonly item?: number
-  /** With SKERRY_SCHEMA_VIOLATED: the problems in the fields that the caller has sent or may read. Nodes up to 0.7.0 send none. */
+  /** With SKERRY_SCHEMA_VIOLATED: the problems in the fields that the caller has sent or may read. */
   readonly issues?: readonly SchemaIssue[]
   /** The path of the write, if too few nodes acknowledged it (SKERRY_COMMIT_UNREACHED). Absent for a delete. */
   readonly path?: string
@@ -71,6 +71,11 @@ export function errorsOf<Table extends Record<keyof Table, ErrorKind>>(table: Ta
 }
 
 export const clientError = /* @__PURE__ */ errorsOf(clientErrors)
+
+/** True if no connection will succeed until somebody acts: the node refuses the token, or one side is too old. */
+export function blocksConnection(error: ClientError | undefined): error is ClientError {
+  return error?.status === 401 || error?.status === 426
+}
 
 /** Parses the JSON of a node's error. */
 export function errorIn(json: string): ClientError {

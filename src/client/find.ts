@@ -1,10 +1,9 @@
 import { fieldsIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
-import type { Hello } from '../core/protocol/greeting.ts'
 import { type Found, type Source, withSource } from '../core/query/options.ts'
-import { NEWER_NODE, patternOf, targetOf } from '../core/query/target.ts'
+import { patternOf, targetOf } from '../core/query/target.ts'
 import { readValue, type StateEntry } from '../core/value.ts'
-import { type ClientError, clientError } from './error.ts'
+import { clientError } from './error.ts'
 import type { Entry } from './entry.ts'
 
 /**
@@ -36,21 +35,6 @@ export function partsOfAnswer(
 export function answerIn(target: string, json: string): Found<StateEntry> {
   const [entries, ...about] = partsOfAnswer(target, json)
   return withSource([readValue(target, entries) ?? []].flat(), ...about)
-}
-
-/** Replaces `error` with SKERRY_FIND_UNSUPPORTED if the read was a query and the node is too old for it. */
-export function explained(
-  error: ClientError,
-  target: string,
-  hello: Hello | undefined,
-): ClientError {
-  if (hello === undefined || target === patternOf(target)) return error
-  const lacksOr =
-    !hello.conditions && error.code === 'SKERRY_RANGE_INVALID' && target.includes('"$or":[')
-  const lacksSearch = error.message.includes("'options' of a list can't be search:")
-  return !hello.finds || lacksOr || lacksSearch || error.message.includes(NEWER_NODE)
-    ? clientError('FIND_UNSUPPORTED')
-    : error
 }
 
 /** The key of an offline client's {@link DeviceReads}. It is no part of the client's type, and works across bundles. */

@@ -2,7 +2,6 @@ import {
   type FeedAnswer,
   type FeedChange,
   type FeedRequest,
-  FEED_ROUTE,
   feedTarget,
   type FollowOptions,
   followPages,
@@ -15,11 +14,10 @@ import { readEntry, serializable } from '../core/value.ts'
 import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
 import type { Doubt } from '../core/strictness.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
-import { transferError } from './transfer-error.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
-import { isPermissionsChange, lacksRoute } from '../core/error-reasons.ts'
+import { isPermissionsChange } from '../core/error-reasons.ts'
 
 /** The response timeout, on top of the requested wait. It grows with each failure, to allow for slow connections. */
 const ANSWER_MS = 60_000
@@ -143,13 +141,9 @@ function parseChange(text: string): FeedChange {
 }
 
 function errorOf({ status, text }: { status: number; text: string }): ClientError {
-  let refusal: Refusal
   try {
-    refusal = { ...(JSON.parse(text) as Refusal), status }
+    return new ClientError({ ...(JSON.parse(text) as Refusal), status })
   } catch {
     return clientError('ANSWER_INVALID', `it has the status ${status}, and is not JSON`)
   }
-  return lacksRoute(refusal, FEED_ROUTE)
-    ? transferError('FEED_UNSUPPORTED')
-    : new ClientError(refusal)
 }

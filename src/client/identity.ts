@@ -106,7 +106,7 @@ export class Identity {
   /** A pending scope without a token, whose user only a node can tell by a cookie. */
   #awaitsGreeting: UserScope | undefined
   #keys = [LAST_USER]
-  #lastGreeting: { node: string; keys: string; principal: string | undefined } | undefined
+  #lastGreeting: { node: string; keys: string; principal: string } | undefined
 
   /** @param hasStorage true if {@link Identity.lookUp} will follow each new token */
   constructor(host: IdentityHost, hasStorage: boolean) {
@@ -164,16 +164,16 @@ export class Identity {
     }
   }
 
-  /** Takes a node's greeting. Nodes of release 0.1.0 name no principal. */
-  greeted(node: string, principal: string | undefined): void {
+  /** Takes a node's greeting. */
+  greeted(node: string, principal: string): void {
     let scope = this.#current!
     const [last, keys] = [this.#lastGreeting, this.#keys.join()]
-    const isOther = principal !== undefined && principal !== (scope.principal ?? principal)
+    const isOther = principal !== (scope.principal ?? principal)
     // Each node may have its own name for the holder of the same tokens. But each name has a storage of its own.
     const isFailover =
       !this.#hasStorage && scope.key !== NO_TOKEN && last?.keys === keys && last.node !== node
     if (isOther && !isFailover) scope = this.#begin()
-    scope.principal = principal ?? scope.principal
+    scope.principal = principal
     scope.isGreeted = true
     this.#lastGreeting = { node, keys, principal }
     if (principal && isOpaque(scope.key)) this.#principals.set(scope.key, principal)

@@ -10,7 +10,7 @@ import {
 import { Watch, type Watched } from '../core/watch.ts'
 import { type Channel, type ChannelOpener, OPEN_CHANNEL } from './channel.ts'
 import type { Client } from './client.ts'
-import { type ClientError, clientError, errorIn, errorsOf } from './error.ts'
+import { blocksConnection, type ClientError, clientError, errorIn, errorsOf } from './error.ts'
 import type { UserHandle } from './identity.ts'
 import { notify, system } from './system.ts'
 
@@ -172,14 +172,12 @@ class Membership<T> implements Watched<ClientError> {
       this.#clear()
     }
     const { lastError } = this.#client.sync.state
-    if (!hello && lastError?.status === 401) this.#fail(lastError)
-    else if (hello && !hello.presence) this.#fail(presenceError('PRESENCE_UNSUPPORTED'))
+    if (!hello && blocksConnection(lastError)) this.#fail(lastError)
     else this.#send()
   }
 
   #send(): void {
-    // An older node closes the socket at a request that it does not know.
-    if (!this.#hello?.presence || this.#hello !== this.#channel.hello()) return
+    if (!this.#hello || this.#hello !== this.#channel.hello()) return
     if (this.ended || this.#user.state !== 'current') return
     if (this.#isInFlight || this.#sent === this.#wanted) return
     const request =

@@ -18,8 +18,8 @@ export interface SignedIn {
   readonly token: string
   /** The end of the token, as an ISO time. */
   readonly expires: string
-  /** The user's name as the node spells it, however it was typed. Nodes of release 0.3.0 omit it. */
-  readonly name?: string
+  /** The user's name as the node spells it, however it was typed. */
+  readonly name: string
 }
 
 /**

@@ -105,7 +105,7 @@ export interface SyncState {
   readonly rights: Rights | undefined
   /** The user's roles, such as `editor:red`, if the node names any. Offline mode keeps them through a reload. */
   readonly roles?: readonly string[] | undefined
-  /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */
+  /** The server's replication state relative to its leader. Undefined if it has no leader. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write. A new connection clears it. */
   readonly lastError: ClientError | undefined
@@ -222,7 +222,8 @@ export class SyncStatus {
   /**
    * Resolves once the client is online, no write is pending, and the device has saved all entries of its kept
    * lists. Files may follow later, both ways; see `state.files`. Waits for as long as there is no connection.
-   * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
+   * @throws ClientError if the node refuses the token or a synced glob, one side is too old, the storage fails, or the
+   * client closes
    * @throws SKERRY_USER_CHANGED if the caller's user goes, and leaves undelivered writes on this device
    */
   caughtUp(): Promise<void> {

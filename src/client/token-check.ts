@@ -2,13 +2,13 @@ import { CONNECT_TIMEOUT_MS, type DialTarget, type Tokens } from './dial.ts'
 import { ClientError, type Refusal } from './error.ts'
 import type { HttpResponse } from './platform.ts'
 import { sessionToken } from '../core/session.ts'
-import { isTokenExpiry } from '../core/error-reasons.ts'
+import { PROTOCOL_QUERY } from '../core/protocol/greeting.ts'
 
 const CODE = 'SKERRY_UNAUTHENTICATED'
 
 /**
- * Asks over HTTP whether the nodes refuse the client's tokens, since WebSockets hide the reason of a failure.
- * Resolves to undefined if no node answers.
+ * Asks over HTTP whether the nodes refuse the client's tokens or its version, since WebSockets hide the reason of a
+ * failure. Resolves to undefined if no node answers.
  * @param accepted the token with which each node was last connected
  */
 export async function findRefusal(
@@ -17,7 +17,7 @@ export async function findRefusal(
   accepted: ReadonlyMap<string, string | undefined>,
 ): Promise<{ refusal: ClientError | undefined; isUnanimous?: boolean } | undefined> {
   const ask = async (url: string) =>
-    platform.fetch(url.replace('ws', 'http'), {
+    platform.fetch(url.replace('ws', 'http') + PROTOCOL_QUERY, {
       headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
       signal: platform.timeout(CONNECT_TIMEOUT_MS),
     })
@@ -35,10 +35,22 @@ export async function findRefusal(
     const isForeign = token
       ? sessionToken(token) && otherTokens.includes(token) && accepted.get(url) !== token
       : otherTokens.some(Boolean)
-    if (!isForeign || isTokenExpiry(refusal.refusal))
+    if (!isForeign || refusal.refusal.reason === 'token-expired')
       return { refusal, isUnanimous: isFromNode && otherTokens.length === 0 }
   }
+  for (const answer of answers) {
+    const refusal = answer?.status === 426 && (await versionRefusalIn(answer))
+    if (refusal) return { refusal }
+  }
   return { refusal: undefined }
+}
+
+/** Returns undefined for the 426 of a proxy, which only asks for a WebSocket. */
+async function versionRefusalIn(answer: HttpResponse): Promise<ClientError | undefined> {
+  const body = (await answer.json().catch(() => undefined)) as Refusal | null | undefined
+  return String(body?.code).startsWith('SKERRY_')
+    ? new ClientError({ ...body!, status: 426 })
+    : undefined
 }
 
 async function refusalIn(

@@ -48,9 +48,7 @@ export interface Written {
    * - `known`: the node had it already
    */
   readonly outcome: WriteOutcome
-  /**
-   * For a delete by glob: the number of deleted entries. Absent if it was queued in the outbox, or the node is too old.
-   */
+  /** For a delete by glob: the number of deleted entries. Absent if it was queued in the outbox. */
   readonly deleted?: number
 }
 

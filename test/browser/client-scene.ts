@@ -1,11 +1,11 @@
 import type { TestContext } from 'vitest'
 import type { Server } from '../../src/index.ts'
-import { FIRST_RELEASES } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { Application } from './application.ts'
 import { PageServer } from './bundle.ts'
 import { Browser, whyNoChromium } from './chromium.ts'
 import { Cutter } from './cutter.ts'
+import type { Dump } from './pages/dump.ts'
 
 export class Scene {
   readonly server: Server
@@ -29,9 +29,11 @@ export class Scene {
     return new Scene(server, cutter, await Browser.open(), pages)
   }
 
-  async visit(offline = true, release?: (typeof FIRST_RELEASES)[number]): Promise<Application> {
+  /** @param dump a storage to load before the client starts */
+  async visit(offline: boolean | string = true, dump?: Dump): Promise<Application> {
     const application = new Application(await this.browser.visit(this.#pages.origin))
-    await application.call('connect', this.cutter.host, offline, undefined, release)
+    if (dump) await application.call('load', dump)
+    await application.call('connect', this.cutter.host, offline)
     return application
   }
 }

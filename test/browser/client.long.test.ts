@@ -1,10 +1,11 @@
 import { basename } from 'node:path'
 import { expect, test } from 'vitest'
-import { FIRST_RELEASES } from '../released/builds.ts'
+import { unzipped } from '../released/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { chunksOf, PageServer } from './bundle.ts'
 import { Browser, shareChromium, whyNoChromium } from './chromium.ts'
 import { Scene } from './client-scene.ts'
+import type { Dump } from './pages/dump.ts'
 
 shareChromium()
 
@@ -280,28 +281,23 @@ test('in Chromium: IndexedDB passes the suite for storages', async (context) => 
   expect(new Set(await page.evaluate<string[]>('outcomes'))).toEqual(new Set(['passed']))
 })
 
-test.for(FIRST_RELEASES)(
-  'in Chromium: the storage of %s opens with its outbox',
-  async (commit, context) => {
+test.for(['browser.json.gz', '7deacef/browser.json.gz'])(
+  'in Chromium: the storage of 0.1.0 in %s opens with its outbox',
+  async (fixture, context) => {
     const scene = await Scene.open(context)
-    const { state } = scene.server
-    for (const id of 'abc') await state.set(`box/${id}`, { id })
-    const old = await scene.visit(true, commit)
-    await old.until({ online: true })
-    await old.call('set', 'sent', 1)
-    await old.call('get', 'sent')
-    await expect(old.call('patch', 'missing', { n: 1 })).rejects.toThrow('missing')
-    await old.call('list', 'box/*')
+    const { state, store } = scene.server
+    const versions = [...'abc'].map((id, at) => ({
+      path: `box/${id}`,
+      created: 1_700_000_000_000_000_000n + BigInt(at),
+      updated: 0n,
+      origin: 'office',
+      data: JSON.stringify({ id }),
+    }))
+    await store.merge(versions, { peer: 'office' })
     scene.cutter.cut()
-    await old.until({ online: false })
-    await old.call('patch', 'box/a', { n: 1 })
-    await old.call('delete', 'box/b')
-    await old.call('push', 'box/*', 'pushed')
-    await old.until({ pending: 3, refused: 1 })
-    await old.page.close()
 
     const expected = ['pushed', { id: 'c' }, { id: 'a', n: 1 }]
-    const now = await scene.visit()
+    const now = await scene.visit('app', JSON.parse(await unzipped(fixture)) as Dump)
     await now.call('watch', 'box/*')
     await now.shows('box/*', expected)
     expect(await now.call('get', 'sent')).toMatchObject([{ data: 1 }])

@@ -118,12 +118,6 @@ describe('a request', () => {
       await run([...args.split(' '), '--url', url, '--timeout-ms', '40000'])
     expect(timeout.mock.calls.map(([ms]) => ms)).toEqual([90_000, 31_000, 30_000, 40_000, 40_000])
   })
-
-  test('to a node that is too old for queries is not treated as answered', async () => {
-    const { url } = await served((_, response) => response.writeHead(200, NODE).end('[]'))
-    const { stderr } = await run(['list', 'a/*', '--order-by', 'n', '--url', url])
-    expect(stderr).toMatch(/^SKERRY_FIND_UNSUPPORTED/)
-  })
 })
 
 describe('an answer', () => {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { failedItemIn } from '../../src/core/error-reasons.ts'
 import { readDelivery } from '../../src/state/writes/client-write.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -67,15 +66,6 @@ test('a batch shows at once without a connection, also after a restart, and is d
   line.mend()
   await expect.poll(() => state.list('moves/*')).toMatchObject([{ data: -1 }])
   expect(await state.list('sales/*')).toMatchObject([{ data: 12 }])
-})
-
-test("a batch's refused write is told by its field, or by the message of an older node", () => {
-  const errors = [
-    { message: 'no', item: 0 },
-    { message: 'write 3 of the batch: no' },
-    { message: 'no' },
-  ]
-  expect(errors.map(failedItemIn)).toEqual([0, 3, undefined])
 })
 
 const place = `"outbox":"${'a'.repeat(32)}","after":0`

@@ -8,6 +8,9 @@ import { Cutter } from '../browser/cutter.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { connected, untilOnline } from './connected.ts'
+import { greetingJson } from '../../src/core/protocol/greeting.ts'
+import { separated } from '../../src/core/protocol/joined.ts'
+import { HELLO } from './greeting.ts'
 
 interface Numbered {
   n: number
@@ -281,12 +284,15 @@ test('a list of more than 100 MiB leaves the other watches of its client alone',
   await once(node, 'listening')
   const large = Buffer.alloc(101 * 1024 * 1024, ' ')
   node.on('connection', (socket) => {
-    socket.send('0\n{"hello":{"node":"n","epoch":"e","maxClockDriftMs":1},"time":1}')
+    socket.send(`0\n${greetingJson(HELLO, 1n)}`)
     socket.on('message', (data: Buffer) => {
-      const { id, path } = JSON.parse(data.toString()) as { id: number; path: string }
-      socket.send(`${id}\n{"snapshot":true,"version":"1","data":[`, { fin: false })
-      if (path === 'large/*') socket.send(large, { binary: false, fin: false })
-      socket.send(']}', { fin: true })
+      for (const request of separated(data.toString())) {
+        const { id, path } = JSON.parse(request) as { id: number; path: string }
+        if (path === 'pieces') continue
+        socket.send(`${id}\n{"snapshot":true,"version":"1","data":[`, { fin: false })
+        if (path === 'large/*') socket.send(large, { binary: false, fin: false })
+        socket.send(']}', { fin: true })
+      }
     })
   })
   const client = connected(`127.0.0.1:${(node.address() as AddressInfo).port}`)

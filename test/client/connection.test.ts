@@ -3,6 +3,8 @@ import { Connection } from '../../src/client/connection.ts'
 import type { SocketClass } from '../../src/client/platform.ts'
 import { Identity } from '../../src/client/identity.ts'
 import { system } from '../../src/client/system.ts'
+import { greetingJson } from '../../src/core/protocol/greeting.ts'
+import { HELLO } from './greeting.ts'
 
 /** A socket that neither opens nor ends by itself. */
 class Waiting extends EventTarget {
@@ -14,11 +16,13 @@ class Waiting extends EventTarget {
     Waiting.dialed.push(this)
   }
 
+  send(): void {}
+
   close(): void {}
 
   /** The node introduces itself. */
   greet(): void {
-    this.dispatchEvent(new MessageEvent('message', { data: '0\n{"hello":{"node":"n"},"time":1}' }))
+    this.dispatchEvent(new MessageEvent('message', { data: `0\n${greetingJson(HELLO, 1n)}` }))
   }
 
   fail(): void {

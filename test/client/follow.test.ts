@@ -3,9 +3,10 @@ import { follow } from '../../src/client/follow.ts'
 import { SyncStatus } from '../../src/client/status.ts'
 import { system } from '../../src/client/system.ts'
 
-const refusal = (message: string) =>
-  Response.json({ code: 'SKERRY_UNAUTHENTICATED', message }, { status: 401 })
-const changed = () => refusal('the token was revoked, or its rights have changed')
+const refusal = (message: string, reason?: string) =>
+  Response.json({ code: 'SKERRY_UNAUTHENTICATED', message, reason }, { status: 401 })
+const changed = () =>
+  refusal('the token was revoked, or its rights have changed', 'permissions-changed')
 
 /** Follows the feed of a node that gives these answers, and resolves to the first change. */
 function firstChange(...answers: Response[]) {

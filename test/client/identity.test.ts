@@ -4,6 +4,7 @@ import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { fileStore } from '../../src/client/stores.ts'
 import { Deferred } from '../../src/core/deferred.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
+import { HELLO } from './greeting.ts'
 
 await import('../../src/client/files/transfers.ts')
 
@@ -367,7 +368,10 @@ test.for([false, true])(
     await client.set('sales/1', 1)
     become('ada')
     await pass(1000)
-    await socket().say(0, { hello: { node: 'n', principal: 'ada' }, time: Date.now() * 1e6 })
+    await socket().say(0, {
+      hello: { ...HELLO, presence: true, principal: 'ada' },
+      time: Date.now() * 1e6,
+    })
     const erase = track(client.erase({ unsent }))
     await pass()
     const { length } = await engines[0]!.read(['outbox'], async ({ outbox }) => outbox.all())

@@ -113,6 +113,7 @@ describe('a connection', () => {
     page.document.dispatchEvent(new Event('visibilitychange'))
     page.document.visibilityState = 'hidden'
     page.document.dispatchEvent(new Event('visibilitychange'))
+    await pass()
     expect(socket().all('ping')).toHaveLength(3)
     expect(vi.getTimerCount()).toBe(1)
   })
@@ -194,8 +195,10 @@ describe.each([false, true])('a client with offline: %s', (offline) => {
     await pass()
     first.close()
     first.close()
+    await pass()
     expect([socket().all('watch').length, socket().all('unwatch').length]).toEqual([1, 0])
     second.close()
+    await pass()
     expect(socket().all('unwatch')).toMatchObject([{ id: socket().all('watch')[0]!.id }])
     await socket().end()
     await pass(250)
@@ -217,6 +220,7 @@ describe('a watch', () => {
   async function watching() {
     const scene = await greeted()
     const watch = scene.client.watch('a/1')
+    await pass()
     const { id } = scene.socket().all('watch')[0]!
     await scene.socket().say(id, snapshot(entry('a/1', 1)))
     return { ...scene, watch, id }
@@ -248,6 +252,7 @@ describe('a watch', () => {
   test('is not live before its first value', async () => {
     const { client, socket } = await greeted()
     const watch = client.watch('a/1')
+    await pass()
     await socket().say(socket().all('watch')[0]!.id, { result: null })
     expect(watch.live).toBe(false)
   })
@@ -270,6 +275,7 @@ describe('a watch', () => {
   ])('asks for a snapshot after the inapplicable operation %j', async (operation) => {
     const { client, socket } = await greeted()
     const watch = client.watch('a/*')
+    await pass()
     const { id } = socket().all('watch')[0]!
     await socket().say(id, snapshot([entry('a/1', { a: 1 })]))
     const before = watch.value
@@ -301,25 +307,13 @@ describe('a request', () => {
     expect([await read, vi.getTimerCount()]).toEqual([null, 1])
   })
 
-  test('reports the feature that an older node lacks', async () => {
-    const { client, socket } = await scriptedClient()
-    await socket().greet({ batches: false, finds: false, receipts: false })
-    const set = { op: 'set', path: 'a', data: 1 } as const
-    const calls = [client.add('a', { n: 1 }), client.batch([set, set]), client.applied('a')]
-    const codes = [...calls, client.list('a/*', { limit: 1 }), client.list('a/*')].map(codeOf)
-    const error = { code: 'SKERRY_PATH_INVALID', status: 400, message: 'no' }
-    for (const { id } of socket().all('list')) await socket().say(id, { error })
-    expect(await Promise.all(codes)).toEqual([
-      ...['BATCH_UNSUPPORTED', 'BATCH_UNSUPPORTED', 'APPLIED_UNSUPPORTED'],
-      ...['FIND_UNSUPPORTED', 'PATH_INVALID'],
-    ])
-  })
-
   test('reports the watched version as applied, unless it names another', async () => {
     const { client, socket } = await greeted()
     client.watch('a')
+    await pass()
     await socket().say(socket().all('watch')[0]!.id, snapshot({ ...entry('a', 1), updated: 7 }))
     for (const report of [{}, { version: 5n }]) void codeOf(client.applied('a', report))
+    await pass()
     expect(socket().all('applied')).toMatchObject([
       { data: { version: '7' } },
       { data: { version: '5' } },
@@ -342,7 +336,8 @@ describe('an offline client', () => {
 
   test('reports its refused writes once on each connection', async () => {
     const { client, socket } = await greeted({ offline: true })
-    const reports = () => socket().sent.filter(({ op, data }) => op === 'ping' && data)
+    const reports = () =>
+      socket().sent.filter(({ op, path, data }) => op === 'ping' && !path && data)
     const written = codeOf(client.set('a', 1))
     await pass()
     const error = { code: 'SKERRY_JSON_INVALID', status: 400, message: 'no' }
@@ -355,6 +350,7 @@ describe('an offline client', () => {
     await socket().greet()
     expect(reports()).toMatchObject([report])
     await client.sync.dismiss()
+    await pass()
     expect(reports()).toMatchObject([report, { data: { count: 0 } }])
   })
 
@@ -385,6 +381,7 @@ test('a setting is applied once per version, and no longer after its end', async
   const { client, socket } = await greeted()
   const [apply, failed] = [vi.fn(), vi.fn()]
   const end = applySetting(client, 'a', apply, failed)
+  await pass()
   const [trial, setting] = socket().all('watch')
   let answered = 0
   const answer = async (value: object) => {
@@ -398,6 +395,7 @@ test('a setting is applied once per version, and no longer after its end', async
   await answer(entry('a', 'first'))
   expect([apply.mock.calls, failed.mock.calls]).toEqual([[['first']], []])
   end()
+  await pass()
   expect(socket().all('unwatch')).toHaveLength(2)
   await socket().end()
   await pass(250)
@@ -418,7 +416,7 @@ test.each([
     }
   }
   const client = connect(address, { WebSocket })
-  await expect.poll(() => dialed.mock.calls, { interval: 1 }).toEqual([[url]])
+  await expect.poll(() => dialed.mock.calls, { interval: 1 }).toEqual([[`${url}?protocol=2`]])
   await client.close()
 })
 

@@ -79,11 +79,11 @@ describe('a client', () => {
     await expect(client.list('a/*', { where: { n: NaN } })).rejects.toThrow(/'where'/)
   })
 
-  test('fails a watch with options if an older node does not support queries', async () => {
-    const { client, socket } = await greeted({ finds: false })
+  test('fails a watch that the node refuses, until a snapshot comes', async () => {
+    const { client, socket } = await greeted()
     const watch = client.watch('a/*', { limit: 1 })
     await socket().say(1, { error: FORBIDDEN })
-    expect(watch.failure?.code).toBe('SKERRY_FIND_UNSUPPORTED')
+    expect(watch.failure?.code).toBe(FORBIDDEN.code)
     await socket().say(1, snapshot([]))
     expect([watch.failure, watch.live]).toEqual([undefined, true])
   })
@@ -94,7 +94,7 @@ describe('a client', () => {
     page.fetch.mockReturnValueOnce(new Promise((resolve) => (answer = resolve)))
     await socket().end()
     expect(page.fetch.mock.calls).toMatchObject([
-      ['http://127.0.0.1:1/_skerry/live', { headers: { authorization: 'Bearer old' } }],
+      ['http://127.0.0.1:1/_skerry/live?protocol=2', { headers: { authorization: 'Bearer old' } }],
     ])
     await pass(250)
     await socket().greet()
@@ -134,6 +134,7 @@ describe('a setting', () => {
     onTestFinished(applySetting(client, 'a', apply, failed))
     const answered = new WeakSet<object>()
     const answer = async () => {
+      await pass()
       for (const request of socket().sent) {
         if (answered.has(request) || request.op === 'unwatch') continue
         answered.add(request)

@@ -1,6 +1,9 @@
 import { onTestFinished, vi } from 'vitest'
 import { type ClientOptions, connect } from '../../src/client.ts'
+import { greetingJson } from '../../src/core/protocol/greeting.ts'
+import { separated } from '../../src/core/protocol/joined.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
+import { HELLO } from './greeting.ts'
 
 // The client loads this on demand, which simulated time would not wait for.
 await import('../../src/client/offline/session/device.ts')
@@ -19,10 +22,12 @@ interface Request {
 /** A socket whose node is played by the test. */
 export class ScriptedSocket extends EventTarget {
   readyState = 1
+  /** The requests, without the one for pieces that begins each connection. They arrive a microtask after their call. */
   readonly sent: Request[] = []
 
   send(text: string): void {
-    this.sent.push(JSON.parse(text) as Request)
+    const requests = separated(text).map((request) => JSON.parse(request) as Request)
+    this.sent.push(...requests.filter(({ path }) => path !== 'pieces'))
   }
 
   close(): void {
@@ -40,9 +45,10 @@ export class ScriptedSocket extends EventTarget {
 
   /** Sends the greeting, and answers an offline client's question about the time. */
   async greet(hello: object = {}): Promise<void> {
-    const abilities = { batches: true, finds: true, receipts: true, maxClockDriftMs: 60_000 }
-    await this.say(0, { hello: { node: 'n', ...abilities, ...hello }, time: Date.now() * 1e6 })
-    for (const { id } of this.all('ping')) await this.say(id, { result: null })
+    const greeting = greetingJson({ ...HELLO, ...hello }, BigInt(Date.now()) * 1_000_000n)
+    await this.say(0, JSON.parse(greeting))
+    for (const { id, path } of this.all('ping'))
+      await this.say(id, { result: path === 'time' ? Date.now() * 1e6 : null })
   }
 
   async end(): Promise<void> {

@@ -9,7 +9,7 @@ const [DEPOT, OFFICE] = ['ws://depot', 'ws://office']
 const usual = {
   /** The depot's status; 0 if it is out of reach. The office always answers 401. */
   depot: 0,
-  says: 'it is of another node',
+  reason: '',
   tokens: [SIGN_IN, SIGN_IN] as (string | undefined)[],
   acceptedAt: DEPOT,
 }
@@ -21,16 +21,16 @@ test.each([
   ['the client has no token for the office', false, { tokens: [SIGN_IN, undefined] }],
   ['the depot refuses too', true, { depot: 401 }],
   ['the office had accepted this token', true, { acceptedAt: OFFICE }],
-  ['the office knows the token as expired', true, { says: 'it has expired', acceptedAt: '' }],
+  ['the office knows the token as expired', true, { reason: 'token-expired', acceptedAt: '' }],
   ['the office gave a token of its own', true, { tokens: [SIGN_IN, `${SIGN_IN}2`] }],
   ['the token is not from a sign-in', true, { tokens: ['fixed', 'fixed'] }],
   ['the client has no token at all', true, { tokens: [] }],
 ])("if %s, the office's 401 ends the sign-in: %s", async (_, ends, changes) => {
-  const { depot, says, tokens, acceptedAt } = { ...usual, ...changes }
+  const { depot, reason, tokens, acceptedAt } = { ...usual, ...changes }
   const fetch = async (url: string) => {
     const status = url.includes('depot') ? depot : 401
     if (status === 0) throw new TypeError('fetch failed')
-    return Response.json({ message: says }, { status })
+    return Response.json({ message: 'no', reason }, { status })
   }
   const urls = [DEPOT, OFFICE]
   const target = { urls, WebSocket: ScriptedSocket, platform: { ...system, fetch } }

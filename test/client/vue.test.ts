@@ -35,6 +35,7 @@ test('useWatch follows its options, has one watch for equal ones, and closes it 
   await socket().say(2, { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: '' } })
   expect(failure.value).toMatchObject({ status: 403 })
   scope.stop()
+  await pass()
   expect(socket().all('unwatch')).toMatchObject([{ id: 1 }, { id: 2 }])
 })
 

@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { PageServer } from '../browser/bundle.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import type { Dump } from '../browser/pages/dump.ts'
 import { tokenOf, unpacked } from './c3c8d1a7/setup.ts'
 import { shopIn } from './c3c8d1a7/shop.ts'
-import type { Dump, ShopDriver } from './pages/shop.ts'
+import type { ShopDriver } from './pages/shop.ts'
 import { dataAt } from './stored.ts'
 
 shareChromium()

@@ -164,9 +164,8 @@ async function push(glob: string, json: string, flags: WriteFlags): Promise<void
 
 async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<void> {
   if (flags.where === undefined) return write('DELETE', path, flags, {})
-  // Counting first prints the hints, which a delete does not get.
+  // Counting first refuses a node that is too old, and prints the hints, which a delete does not get.
   await find(path, flags, { count: 'true' })
-  // Earlier releases refuse `where` in a batch, but would ignore it in a URL and delete all.
   const body = exactJson([{ op: 'delete', path, where: whereOf(flags.where) }])
   const target = withQuery('/_skerry/batch', {
     commit: flags.commit,
@@ -174,9 +173,7 @@ async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<voi
   })
   const headers = { 'content-type': 'application/json', ...keyHeader(flags) }
   const asked = { body, headers, unhurried: true }
-  const answer = await new Remote(flags).text('POST', target, asked).catch((error: SkerryError) => {
-    throw error.code === 'SKERRY_BATCH_INVALID' ? skerryError('FIND_UNSUPPORTED') : error
-  })
+  const answer = await new Remote(flags).text('POST', target, asked)
   const done = JSON.parse(answer) as Deleted | (Required<WriteAnswer> & { results: Deleted })
   const [{ deleted }] = 'results' in done ? done.results : done
   await print(flags.json === true ? answer : `${deleted} deleted`, flags.json)

@@ -1,15 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
-import { testsSet } from '../../core/query/sets.ts'
-import { exactJson, needsNewerNode } from '../../core/query/target.ts'
-import {
-  HINTS_HEADER,
-  SEARCH_HEADER,
-  searchOf,
-  SOURCE_HEADER,
-  whereOf,
-} from '../../core/query/words.ts'
+import { HINTS_HEADER, searchOf, SOURCE_HEADER } from '../../core/query/words.ts'
 import { beginningAt, endAt } from '../moment.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../remote.ts'
 import { writeErr } from '../output.ts'
@@ -61,7 +53,7 @@ export function periodOf({ from, to }: MatchFlags) {
 
 /**
  * Asks the node for a list or count.
- * @throws SKERRY_FIND_UNSUPPORTED if the node is too old for the query, and may have misread it
+ * @throws SKERRY_NODE_TOO_OLD if the node could misread the query
  */
 export async function find(
   glob: string,
@@ -76,34 +68,25 @@ export async function find(
   // Refuses a search without fields, which a node would ignore.
   searchOf(search, searchFields)
   const target = withQuery(targetOf(glob), {
-    where: where && sendable(where),
+    where,
     search,
     searchFields,
     typos: typos && 'true',
     ...periodOf(flags),
     ...more,
   })
-  const response = await new Remote(flags).ask('GET', target, { unhurried: isQuery })
+  const remote = new Remote(flags)
+  if (isQuery) await remote.assertRecent()
+  const response = await remote.ask('GET', target, { unhurried: isQuery })
   const answer = await response.text()
   const source = response.headers[SOURCE_HEADER]
-  if (isQuery && source === undefined) throw skerryError('FIND_UNSUPPORTED')
-  if (search !== undefined && !response.headers[SEARCH_HEADER])
-    throw skerryError('FIND_UNSUPPORTED')
   const hints = response.headers[HINTS_HEADER]
   if (hints !== undefined) printHints(JSON.parse(String(hints)) as string[])
-  else if (needsNewerNode({ ...more, where: whereOf(where ?? []) }))
-    throw skerryError('FIND_UNSUPPORTED')
   if ((search || where) && source === 'scan') {
     const flag = search ? '--text-index' : '--index'
     writeErr(`no index served this: the node read every entry of '${glob}' (see ${flag})\n`)
   }
   return answer
-}
-
-/** An older node would take `tags:keys:has:x` for an equality and find nothing, whereas it refuses the JSON. */
-function sendable(conditions: readonly string[]): readonly string[] {
-  const where = whereOf(conditions)
-  return testsSet(where) ? [exactJson(where)] : conditions
 }
 
 export function printHints(hints: readonly string[] = []): void {

@@ -2,11 +2,10 @@ import type { Command } from 'commander'
 import { fsyncSync } from 'node:fs'
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SkerryError, skerryError } from '../../core/errors.ts'
+import { SkerryError } from '../../core/errors.ts'
 import {
   type FeedAnswer,
   type FeedRequest,
-  FEED_ROUTE,
   feedTarget,
   followPages,
   isPassingStatus,
@@ -18,7 +17,7 @@ import { printData, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
 import { isRegularFile } from '../../runtime/file-mode.ts'
-import { isPermissionsChange, lacksRoute } from '../../core/error-reasons.ts'
+import { isPermissionsChange } from '../../core/error-reasons.ts'
 
 interface FollowFlags extends RemoteFlags {
   readonly cursorFile?: string
@@ -83,7 +82,6 @@ function isPassing(error: SkerryError): boolean {
 /** Puts the node's advice into the terms of the command line. */
 function explained(error: SkerryError, file: string | undefined): SkerryError {
   const { code, status, message } = error
-  if (lacksRoute(error, FEED_ROUTE)) return skerryError('FEED_UNSUPPORTED')
   if (code !== 'SKERRY_CURSOR_GONE' || file === undefined) return error
   return new SkerryError(code, status, `${message}; to do so, remove ${file}`)
 }

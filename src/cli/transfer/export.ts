@@ -120,7 +120,6 @@ class Export {
       const headers = { [END_HEADER]: randomUUID() }
       const answer = await this.#remote.ask('GET', target, { unhurried: true, headers })
       const total = Number(answer.headers[TOTAL_HEADER])
-      // Older nodes don't send this header.
       this.damaged += Number(answer.headers[DAMAGED_HEADER] ?? 0)
       const before = this.entries
       const progress = new Progress('entries', before + total)

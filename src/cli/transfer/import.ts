@@ -118,8 +118,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
   const query = { key: flags.key, skipDeleted: flags.skipDeleted && 'true' }
   const requests = new ImportRequests(remote, withQuery('/_skerry/import', query))
-  if (flags.skipDeleted && !(await requests.skipsDeleted()))
-    throw skerryError('OPTION_INVALID', '--skip-deleted', true, 'the node is too old for it')
+  await remote.assertRecent()
   const progress = new Progress('lines', undefined)
   let [entries, changed, skipped, deleted, revived, leftOut] = [0, 0, 0, 0, 0, 0]
   let firstSkipped: string | undefined

@@ -10,7 +10,7 @@ import {
   UNKNOWN_TYPE,
   type UploadProgress,
 } from '../../core/file.ts'
-import { isPermissionsChange, lacksRoute } from '../../core/error-reasons.ts'
+import { isPermissionsChange } from '../../core/error-reasons.ts'
 import { isGatewayAnswer } from '../../core/gateway.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { transferError } from '../transfer-error.ts'
@@ -299,8 +299,5 @@ function jsonOf<T>({ ok, status }: HttpResponse, text: string): T {
     throw clientError('ANSWER_INVALID', `it has the status ${status}, and is not JSON`)
   }
   if (ok) return parsed as T
-  const refusal = { ...(parsed as Refusal), status }
-  throw lacksRoute(refusal, '/_skerry')
-    ? transferError('FILES_UNSUPPORTED')
-    : new ClientError(refusal)
+  throw new ClientError({ ...(parsed as Refusal), status })
 }

@@ -53,8 +53,8 @@ export interface OfflineHost extends Requester {
   isReauthenticating?(): boolean
   /** True if there is no connection, and the first try to get one is over. */
   isUnreachable(): boolean
-  /** Sends a read of `target`, which waits for a connection and is repeated after a lost one. */
-  read(fields: string, target: string): Promise<string>
+  /** Sends a read, which waits for a connection and is repeated after a lost one. */
+  read(fields: string): Promise<string>
   /** Reconnects to the node, which makes the client correct its clock by the node's. */
   reconnect(): void
   /** Called when another tab has erased the storage in use. */

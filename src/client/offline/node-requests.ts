@@ -7,7 +7,7 @@ import {
   deliverRequest,
   type OutboxPosition,
 } from '../../core/protocol/delivery.ts'
-import { TIME_REQUEST, timeIn } from '../../core/protocol/ping.ts'
+import { TIME_REQUEST } from '../../core/protocol/ping.ts'
 import { compareRequest } from '../../core/protocol/replica.ts'
 import {
   type DeviceReport,
@@ -18,7 +18,6 @@ import {
 import { type ClientError, errorIn } from '../error.ts'
 import type { PendingWrite } from '../writes.ts'
 import { partsOf } from './parts.ts'
-import type { Receipt } from './storage/schema.ts'
 
 // Sends the requests of offline mode, and converts between the device's records and the messages of `core/protocol`.
 
@@ -27,8 +26,8 @@ export interface Requester {
   ask(fields: string): Promise<string>
 }
 
-export async function askTime(node: Requester): Promise<bigint | undefined> {
-  return timeIn(await node.ask(TIME_REQUEST))
+export async function askTime(node: Requester): Promise<bigint> {
+  return BigInt(await node.ask(TIME_REQUEST))
 }
 
 export async function reportRefusals(node: Requester, report: RefusalReport): Promise<void> {
@@ -39,30 +38,22 @@ export async function reportDevice(node: Requester, report: DeviceReport): Promi
   await node.ask(deviceRequest(report))
 }
 
-/**
- * @param ifExists true to have the delete of a missing or hidden entry overruled, instead of refused
- * @param causal the field of that name in the node's greeting
- */
+/** @param ifExists true to have the delete of a missing or hidden entry overruled, instead of refused */
 export function writeJson(
   write: PendingWrite,
   position?: OutboxPosition,
   ifExists = false,
-  causal = false,
 ): string {
-  return deliveredJson({ ...deliveredOf(write, position, causal), ifExists })
+  return deliveredJson({ ...deliveredOf(write, position), ifExists })
 }
 
-/** Builds a `set` that the node refuses if the entry exists. It needs `creates` in the greeting. */
+/** Builds a `set` that the node refuses if the entry exists. */
 export function creationJson(write: PendingWrite, outbox: string): string {
   const position = { outbox, after: write.stamp - 1n }
-  return deliveredJson({ ...deliveredOf(write, position, true), ifAbsent: true })
+  return deliveredJson({ ...deliveredOf(write, position), ifAbsent: true })
 }
 
-function deliveredOf(
-  write: PendingWrite,
-  position: OutboxPosition | undefined,
-  causal: boolean,
-): DeliveredWrite {
+function deliveredOf(write: PendingWrite, position: OutboxPosition | undefined): DeliveredWrite {
   const { kind, stamp, path, data, setBack, checked, stepMs = 0 } = write
   const common = {
     kind,
@@ -73,14 +64,13 @@ function deliveredOf(
     position: position && { ...position, start: write.startId },
   }
   if (kind === 'batch') {
-    const parts = partsOf(write).map((part) => writeJson(part, undefined, false, causal))
+    const parts = partsOf(write).map((part) => writeJson(part))
     return { ...common, data: `[${parts.join()}]` }
   }
-  const single = { ...common, data: JSON.stringify(data) }
-  if (!causal) return single
   const [read, serial] = write.seen?.[0] ?? ['0', 0]
   return {
-    ...single,
+    ...common,
+    data: JSON.stringify(data),
     stepMs: stepMs ?? undefined,
     seen: BigInt(read) < stamp ? undefined : { stamp: read, serial },
     base: write.base?.[0] ?? undefined,
@@ -94,30 +84,13 @@ export interface WriteResult extends Omit<DeliveredAnswer, 'error'> {
   readonly conflicts?: readonly string[] | undefined
 }
 
-export interface DeliveryAnswer {
-  readonly results: readonly WriteResult[]
-  readonly receipts: readonly Receipt[]
-}
-
 /** @param texts the writes, each made by {@link writeJson} */
 export async function deliver(
   node: Requester,
   client: string,
   texts: readonly string[],
-  receipts: readonly Receipt[],
-): Promise<DeliveryAnswer> {
-  const byPath = Object.fromEntries(receipts.map(({ path, members }) => [path, members]))
-  const request = deliverRequest(client, texts, receipts.length === 0 ? undefined : byPath)
-  const answers = elementsIn(await node.ask(request))
-  const last = JSON.parse(answers[texts.length] ?? '{}') as { receipts?: Record<string, object> }
-  return {
-    results: answers.slice(0, texts.length).map(writeResultIn),
-    receipts: Object.entries(last.receipts ?? {}).map(([path, members]) => ({
-      client,
-      path,
-      members,
-    })),
-  }
+): Promise<WriteResult[]> {
+  return elementsIn(await node.ask(deliverRequest(client, texts))).map(writeResultIn)
 }
 
 function writeResultIn(json: string): WriteResult {

@@ -122,7 +122,7 @@ export class Offline {
   async count(scope: UserScope, target: string): Promise<Count> {
     if (scope.identified) await scope.identified
     const remote = async () =>
-      JSON.parse(await this.#host.read(readRequest('list', target), target)) as Count
+      JSON.parse(await this.#host.read(readRequest('list', target))) as Count
     return this.#answer(target, (replica) => replica.count(target), remote)
   }
 

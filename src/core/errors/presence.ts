@@ -14,8 +14,4 @@ export const presenceErrors = {
     message: (limit: number) =>
       `a member's data is longer than ${limit} characters of JSON; keep large data in entries`,
   },
-  PRESENCE_UNSUPPORTED: {
-    status: 501,
-    message: () => 'presence needs a node newer than 0.6.0; upgrade the node',
-  },
 } as const

@@ -1,13 +1,5 @@
 /** The client's errors of files and the feed. They are separate, since it loads those parts on demand. */
 export const transferErrors = {
-  FILES_UNSUPPORTED: {
-    status: 501,
-    message: () => 'the node is too old for files; update it',
-  },
-  FEED_UNSUPPORTED: {
-    status: 501,
-    message: () => 'the node is too old for the change feed; update it',
-  },
   FILE_DAMAGED: {
     status: 422,
     message: (file: string) => `the bytes don't match the hash ${file}; upload the file again`,

@@ -14,7 +14,7 @@ export interface OutboxPosition {
 
 /** One write of a delivery. */
 export interface DeliveredWrite {
-  /** A `push` is sent as a `set` of a path that the client has made. `add` and `batch` need `batches` in the greeting. */
+  /** A `push` is sent as a `set` of a path that the client has made. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
   /** The time of the write by the device's clock, in nanoseconds. A batch has that of its last write. */
   readonly stamp: bigint
@@ -23,11 +23,11 @@ export interface DeliveredWrite {
   readonly data: string | undefined
   /** The nanoseconds by which the timestamp was set back since the write was made. */
   readonly setBack?: bigint | undefined
-  /** The change of the client's offset to the node since the write. It needs `causal` in the greeting. */
+  /** The change of the client's offset to the node since the write. */
   readonly stepMs?: number | undefined
-  /** The version that the device had, if `stamp` is not above it, and a number that grows. It needs `causal`. */
+  /** The version that the device had, if `stamp` is not above it, and a number that grows. */
   readonly seen?: { readonly stamp: string; readonly serial: number } | undefined
-  /** The checksums of the values that the write replaces, as `core/write-base.ts` makes them. It needs `causal`. */
+  /** The checksums of the values that the write replaces, as `core/write-base.ts` makes them. */
   readonly base?: string | undefined
   /** A batch must have one, and its writes have none. */
   readonly position?: OutboxPosition | undefined
@@ -35,7 +35,7 @@ export interface DeliveredWrite {
   readonly ifExists?: boolean | undefined
   /** True to have a patch checked for mistakes. */
   readonly checked?: boolean | undefined
-  /** True to have a `set` refused if the entry exists. It needs `creates` in the greeting. */
+  /** True to have a `set` refused if the entry exists. */
   readonly ifAbsent?: boolean | undefined
 }
 
@@ -60,15 +60,9 @@ export function deliveredJson(write: DeliveredWrite): string {
  * answered by itself. The node recognises a repeat, so a client sends a write again until it has the answer.
  * @param client the secret id of the outbox; a new one for writes that were refused or restamped
  * @param writes up to 100, each made by {@link deliveredJson}
- * @param receipts by path, what a node of data format 4 has answered to this client's earlier additions
  */
-export function deliverRequest(
-  client: string,
-  writes: readonly string[],
-  receipts: Record<string, object> | undefined,
-): string {
-  const kept = receipts ? `,"receipts":${JSON.stringify(receipts)}` : ''
-  return `"op":"deliver","client":"${client}","data":[${writes.join()}]${kept}`
+export function deliverRequest(client: string, writes: readonly string[]): string {
+  return `"op":"deliver","client":"${client}","data":[${writes.join()}]`
 }
 
 /**

@@ -9,9 +9,31 @@ export type Rights = Readonly<
   Record<'read' | 'write' | 'delete' | 'monitor' | 'admin', readonly string[]>
 >
 
+/** The version of the protocol that a client names when it dials, so that a later node can refuse it with a 426. */
+export const PROTOCOL_QUERY = '?protocol=2'
+
+/**
+ * Every node has these abilities. Clients up to 0.8.0 use each only if the greeting names it: without `batches`, they
+ * would move their batches to `refused`.
+ */
+const ABILITIES = {
+  joins: true,
+  batches: true,
+  finds: true,
+  receipts: true,
+  keeps: true,
+  pieces: true,
+  renames: true,
+  causal: true,
+  creates: true,
+  devices: true,
+  presence: true,
+  conditions: true,
+}
+
 /**
  * The node's first message on a connection. A client sends nothing before it. A node closes the socket at a request
- * that it does not know, so each later addition to the protocol has a flag here.
+ * that it does not know, so each later addition to the protocol needs a flag here.
  */
 export interface Hello {
   readonly node: string
@@ -19,26 +41,14 @@ export interface Hello {
   readonly epoch: string
   /** How far a delivered write's timestamp may be ahead of the node's clock. */
   readonly maxClockDriftMs: number
-  /** The name of the authenticated user; empty if anonymous. Nodes of release 0.1.0 omit it. */
-  readonly principal?: string
-  /** True if the node accepts several requests in one message. */
-  readonly joins?: boolean
-  /** True if the node supports batch writes and counter increments (`add`). */
-  readonly batches?: boolean
-  /** The access permissions of the client's token; omitted by nodes of older releases. */
-  readonly rights?: Rights
+  /** The name of the authenticated user; empty if anonymous. */
+  readonly principal: string
+  /** The access permissions of the client's token. */
+  readonly rights: Rights
   /** The roles of the client's token. */
   readonly roles?: readonly string[]
   /** The state of replication with the node's leader, if it has one. */
   readonly leader?: LeaderStanding
-  /** True if the node supports conditions, ordering and paging when listing entries. */
-  readonly finds?: boolean
-  /** True if the node accepts a client's reports that it has applied a configuration entry. */
-  readonly receipts?: boolean
-  /** True if the node serves `keep` and `compare`. */
-  readonly keeps?: boolean
-  /** True if `keep` and `compare` accept conditions, and queries accept `$or`. */
-  readonly conditions?: boolean
   /** The paths and globs among `rights` of which the token may read only some entries. */
   readonly conditional?: readonly string[]
   /** True if the node knows no other node, from which entries could yet arrive. */
@@ -47,18 +57,6 @@ export interface Hello {
   readonly recovers?: boolean
   /** The position of such a node, if it is alone. */
   readonly position?: NodePosition
-  /** True if the node can send long messages in pieces. */
-  readonly pieces?: boolean
-  /** True if the node accepts restamped writes under a new client id, even below timestamps that it already has. */
-  readonly renames?: boolean
-  /** True if the node accepts `seen`, `serial`, `stepMs` and `base` with a delivered write. */
-  readonly causal?: boolean
-  /** True if the node accepts `ifAbsent` with a delivered `set`. */
-  readonly creates?: boolean
-  /** True if the node keeps a list of devices. */
-  readonly devices?: boolean
-  /** True if the node has rooms for presence. */
-  readonly presence?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
@@ -72,7 +70,7 @@ export type Greeting = {
 
 /** The time stands beside `hello`, since `JSON.parse` would round it. */
 export function greetingJson(hello: Greeting, time: bigint): string {
-  return `{"hello":${JSON.stringify(hello)},"time":${time}}`
+  return `{"hello":${JSON.stringify({ ...hello, ...ABILITIES })},"time":${time}}`
 }
 
 /** @param message a whole message of the node, with its id */
@@ -80,11 +78,14 @@ export function isGreeting(message: string): boolean {
   return message.startsWith('0\n{"hello":')
 }
 
-/** @param message one for which {@link isGreeting} is true */
-export function helloIn(message: string): Hello {
+/**
+ * Parses a greeting. Returns undefined if the node is too old for this client, which shows in the lack of `presence`.
+ * @param message one for which {@link isGreeting} is true
+ */
+export function helloIn(message: string): Hello | undefined {
   const fields = fieldsIn(message.slice(2))
   const hello = JSON.parse(fields.get('hello')!) as Omit<Hello, 'time'>
-  return { ...hello, time: BigInt(fields.get('time')!) }
+  return 'presence' in hello ? { ...hello, time: BigInt(fields.get('time')!) } : undefined
 }
 
 /**

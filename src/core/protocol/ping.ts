@@ -7,7 +7,7 @@ export const ALIVE_REQUEST = '"op":"ping"'
 /** Has the node refuse the later requests that it would warn of. Send it before any other request. */
 export const STRICT_REQUEST = '"op":"ping","path":"strict"'
 
-/** Has the node cut its long messages into pieces from now on. It needs `pieces` in the greeting. */
+/** Has the node cut its long messages into pieces from now on. */
 export const PIECES_REQUEST = '"op":"ping","path":"pieces"'
 
 /**
@@ -15,8 +15,3 @@ export const PIECES_REQUEST = '"op":"ping","path":"pieces"'
  * on each connection, and after each such notice.
  */
 export const TIME_REQUEST = '"op":"ping","path":"time","version":"steps"'
-
-/** Parses the result of {@link TIME_REQUEST}. Nodes of release 0.1.0 don't report their time. */
-export function timeIn(result: string): bigint | undefined {
-  return result === 'null' ? undefined : BigInt(result)
-}

@@ -1,5 +1,4 @@
-// The messages of a room. All of one room have the same id, and `unwatch` leaves it. A client sends them only if the
-// greeting has `presence`.
+// The messages of a room. All of one room have the same id, and `unwatch` leaves it.
 
 /** The longest JSON text of a room member's data. Both client and node check it. */
 export const MAX_PRESENCE_CHARACTERS = 2048

@@ -5,8 +5,8 @@ import { fieldsIn } from '../json.ts'
 
 /**
  * Subscribes to a glob that the device keeps, in place of any subscription with the same id. A patch lists changed
- * entries and removed paths. A snapshot has no entries, and means: compare now. It needs `keeps` in the greeting.
- * @param target has the option `where` only if the greeting has `conditions`
+ * entries and removed paths. A snapshot has no entries, and means: compare now.
+ * @param target may have the option `where`
  */
 export function keepRequest(target: string): string {
   return `"op":"keep","path":${JSON.stringify(target)}`

@@ -24,7 +24,7 @@ export interface RefusalReport {
   readonly deviceIds?: readonly string[]
 }
 
-/** What a client tells its node about itself, once per connection. It needs `devices` in the greeting. */
+/** What a client tells its node about itself, once per connection. */
 export interface DeviceReport {
   readonly appVersion?: string | undefined
   /** As in a report of refused writes. A client without offline storage has none. */

@@ -60,7 +60,7 @@ export function requestJson(id: number, fields: string): string {
 
 /**
  * Reads the entry of a path, or lists those of a glob. It needs the permission to read, and may be repeated.
- * @param target a glob has query options after a line feed only if the greeting has `finds`
+ * @param target a glob may have query options after a line feed
  */
 export function readRequest(op: 'get' | 'list', target: string): string {
   return `"op":"${op}","path":${JSON.stringify(target)}`
@@ -81,8 +81,8 @@ export function watchRequest(target: string, version?: string, isRetry = false):
 export const UNWATCH_REQUEST = '"op":"unwatch"'
 
 /**
- * Writes one path, or deletes by a glob, at the node's time. It needs the permission to write or to delete, and `add`
- * needs `batches` in the greeting. The node does not recognise a repeat, so a client must not send it again.
+ * Writes one path, or deletes by a glob, at the node's time. It needs the permission to write or to delete. The node
+ * does not recognise a repeat, so a client must not send it again.
  * @param data JSON text; undefined for a delete
  */
 export function writeRequest(
@@ -95,8 +95,8 @@ export function writeRequest(
 }
 
 /**
- * Makes all of several writes or none, under the rules of {@link writeRequest}. It needs `batches` in the greeting.
- * A write with a condition goes in a batch even alone, since nodes of earlier releases ignore that elsewhere.
+ * Makes all of several writes or none, under the rules of {@link writeRequest}.
+ * A write with a condition goes in a batch even alone, since the node refuses conditions elsewhere.
  * @param writes the body of a REST batch
  */
 export function batchRequest(writes: string): string {
@@ -120,8 +120,8 @@ export function withSettings(request: string, settings: WriteSettings): string {
 }
 
 /**
- * Reports that a program has applied or refused the setting at a path. It needs `receipts` in the greeting, and the
- * permission to read that path. A node with authentication also asks for a token.
+ * Reports that a program has applied or refused the setting at a path. It needs the permission to read that
+ * path. A node with authentication also asks for a token.
  */
 export function appliedRequest(path: string, report: object): string {
   return JSON.stringify({ op: 'applied', path, data: report }).slice(1, -1)

@@ -11,9 +11,9 @@ export interface Comparison {
   readonly changed: readonly {
     readonly names: Names
     readonly was?: JsonKind | undefined
-    /** The beginning of the present value, as JSON. A node of 0.3.0 does not return it. */
+    /** The beginning of the present value, as JSON. */
     readonly before?: string | undefined
-    /** The timestamp of the last write that set or removed the field, in nanoseconds. A node of 0.3.0 omits it. */
+    /** The timestamp of the last write that set or removed the field, in nanoseconds. */
     readonly assigned?: string | undefined
     /** The checksum of the stored value, if there is one and the entry's checksum is returned. */
     readonly checksum?: string | undefined
@@ -22,11 +22,11 @@ export interface Comparison {
   readonly removed: readonly Names[]
   /** The fields of the entry that are counters. */
   readonly counts: readonly Names[]
-  /** The timestamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not return it. */
+  /** The timestamp of the last write of the whole entry, in nanoseconds. */
   readonly written?: string | undefined
-  /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not return it. */
+  /** The checksum of the stored data, if the caller may see all of it. */
   readonly checksum?: string | undefined
-  /** The entry's version id, for `ifMatch`. A node of 0.3.0 does not return it. */
+  /** The entry's version id, for `ifMatch`. */
   readonly version?: string | undefined
   /** True if the record may lack stored fields that a read filter hides. */
   readonly removesHidden?: true | undefined

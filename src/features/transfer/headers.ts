@@ -6,6 +6,6 @@ export const DAMAGED_HEADER = 'x-skerry-damaged'
 
 /**
  * The HTTP header that orders the concurrent requests of an import. Its value is the import's id and the request's
- * number, counted from 0. A node echoes the header to show that it supports ordering.
+ * number, counted from 0. A node echoes the header, which shows that no proxy has dropped it.
  */
 export const PLACE_HEADER = 'x-skerry-import'

@@ -239,20 +239,8 @@ class LiveSocket {
       // Clients partition their local storage by principal.
       principal: authenticated ? name : '',
       roles,
-      joins: true,
-      batches: true,
-      finds: true,
-      receipts: true,
-      keeps: true,
-      pieces: true,
-      renames: true,
-      causal: true,
-      creates: true,
-      devices: true,
-      presence: this.#context.joinRoom !== undefined,
       alone,
       ...(store.durable && { recovers: true, position }),
-      conditions: true,
       ...greetedPermissions(this.#peer.principal),
       leader: this.#context.leader(),
     } satisfies Greeting
@@ -431,7 +419,7 @@ class LiveSocket {
     const { id, path, data } = request
     const { joinRoom, isAlone, store } = this.#context
     if (this.#isClosed) return
-    if (!joinRoom) throw skerryError('PRESENCE_UNSUPPORTED')
+    if (!joinRoom) throw new Error('the node was assembled without the plugin for presence')
     if (path !== '') {
       this.#prepareSubscription(id)
       const room = joinRoom(request, {

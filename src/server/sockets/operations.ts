@@ -55,7 +55,7 @@ export interface Performer {
 /** Performs a read or write, and resolves to the result as JSON text. */
 export function perform(request: LiveRequest, performer: Performer): Promise<string> {
   const { op, path } = request
-  // Conditions belong to the writes of a batch, where earlier releases don't ignore them.
+  // Conditions belong to the writes of a batch. Ignoring one here would write or delete too much.
   if (request.names) assertHonoured(request.names, op === 'deliver' ? [] : ['commit'])
   if (op === 'deliver') return deliver(request, performer)
   if (op === 'batch') return batch(request, performer)

@@ -9,6 +9,7 @@ import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import { splitFields } from '../../core/json.ts'
 import { covers } from '../../core/path.ts'
 import { CLOCK_NOTICE, greetingJson } from '../../core/protocol/greeting.ts'
+import { separated } from '../../core/protocol/joined.ts'
 import { ENDED_ANSWER, errorAnswer, resultAnswer } from '../../core/protocol/requests.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import type { ConditionalPermission, DataVerb } from '../../core/query/permission.ts'
@@ -144,18 +145,14 @@ export class ShopSession {
       principal: user,
       rights: { read, write: ['**'], delete: ['**'], monitor: [], admin: [] },
       conditional,
-      batches: true,
-      renames: true,
-      causal: true,
-      keeps: true,
-      conditions: true,
     }
     peer.send(`0\n${greetingJson(hello, store.time())}`)
   }
 
   receive(text: string): void {
     if (this.#isOver()) this.close()
-    if (this.#shop.sessions.has(this)) void this.#answer(text)
+    for (const request of separated(text))
+      if (this.#shop.sessions.has(this)) void this.#answer(request)
   }
 
   close(): void {

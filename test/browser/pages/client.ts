@@ -1,15 +1,10 @@
 import * as skerry from '../../../src/client.ts'
-// @ts-expect-error a script without types
-import * as first from 'skerry-released/client-2a2224f.mjs'
-// @ts-expect-error a script without types
-import * as second from 'skerry-released/client-7deacef.mjs'
+import { load } from './dump.ts'
 
 // The page of client.test.ts: an application that uses skerry/client, driven from outside.
 
 /** Data without bigints, which can't leave the page. */
 type Shown = { path: string; data: unknown; created: string; pending: boolean }
-
-const RELEASED = { '2a2224f': first as typeof skerry, '7deacef': second as typeof skerry }
 
 let client: skerry.Client
 const states: skerry.SyncState[] = []
@@ -25,9 +20,9 @@ function shown(value: unknown): Shown[] | null | undefined {
 
 /** What the test calls in the page. */
 const driver = {
-  connect: (host: string, offline: boolean, token?: string, release?: keyof typeof RELEASED) => {
-    const { connect } = release === undefined ? skerry : RELEASED[release]
-    client = connect(host, { offline, ...(token !== undefined && { token }) })
+  load,
+  connect: (host: string, offline: boolean | string, token?: string) => {
+    client = skerry.connect(host, { offline, ...(token !== undefined && { token }) })
     states.splice(0, Infinity, client.sync.state)
     client.sync.subscribe((state) => states.push(state))
   },

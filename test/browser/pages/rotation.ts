@@ -2,9 +2,9 @@ import * as current from '../../../src/client.ts'
 // @ts-expect-error a script without types
 import * as fifth from 'skerry-released/client-5e9ff9c4.mjs'
 // @ts-expect-error a script without types
-import * as sixth from 'skerry-released/client-4de540a1.mjs'
+import * as eighth from 'skerry-released/client-abd2df5e.mjs'
 
-const BUILDS = { current, '0.5.0': fifth as typeof current, '0.6.0': sixth as typeof current }
+const BUILDS = { current, '0.5.0': fifth as typeof current, '0.8.0': eighth as typeof current }
 
 let client: current.Client
 let token: string

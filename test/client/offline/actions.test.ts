@@ -389,27 +389,31 @@ test("an action attaches the caller's own file, but none that the caller may not
   expect(await outcome(node, 'seats/b', wages, 'bob')).toBe('FILE_NOT_HERE')
 })
 
-test('a node of 0.7.0 stores nothing of a call, which arrives after its upgrade', async () => {
-  const old = await (await releasedBuild('c3c8d1a7')).createServer({ port: 0, memory: true })
-  await old.listen()
+test('a node without actions stores nothing of a call, which arrives after its upgrade', async () => {
+  /** To a node of 0.7.0, the mark of a call is a reserved path like any other. */
+  class Unmarking extends WebSocket {
+    override send(text: string): void {
+      super.send(text.replaceAll('_skerry/call/', '_skerry/none/'))
+    }
+  }
   const device = tablet()
   const guessed = { run: () => [{ op: 'set', path: 'seats/a', data: 1 }] as const }
-  for (const client of [await device.visit(old), connected(old.url)])
+  const node = await runningNode({ actions: { 'book/*': guessed } })
+  const old = { WebSocket: Unmarking }
+  for (const client of [await device.visit(node, old), connected(node.url, old)])
     await expect(runAction(client, 'book/*', guessed, {})).rejects.toMatchObject({
       code: 'SKERRY_PATH_RESERVED',
     })
-  expect(await old.state.keys()).toEqual([])
-  await old.close()
-  const node = await runningNode({ actions: { 'book/*': guessed } })
+  expect(await node.state.keys()).toEqual([])
   await device.visit(node)
   expect(await node.state.get('seats/a')).toMatchObject({ data: 1 })
 })
 
-test('a linked node of 0.7.0 gets the effects of a call, and the writes above them', async () => {
+test('a linked node of 0.8.0 gets the effects of a call, and the writes above them', async () => {
   const node = await runningNode({ actions: { 'book/*': book, 'pay/*': pay } })
   await node.state.set('stock/tickets', { left: 10 })
   const old = await (
-    await releasedBuild('c3c8d1a7')
+    await releasedBuild('abd2df5e')
   ).createServer({ port: 0, memory: true, leader: node.url })
   onTestFinished(() => old.close())
   await old.listen()
@@ -426,7 +430,7 @@ test('a linked node of 0.7.0 gets the effects of a call, and the writes above th
   await expect.poll(() => shownBy(node.state)).toEqual({ ...expected, left: 14 })
 })
 
-test('a tab of 0.7.0 delivers a call once, and drops its guess', async () => {
+test('a tab of 0.5.0, which knows no actions, delivers a call once, and drops its guess', async () => {
   const { node, ada } = await cinema()
   const client = await ada.start()
   await runAction(client, 'book/*', book, { seat: 'a' })
@@ -438,7 +442,7 @@ test('a tab of 0.7.0 delivers a call once, and drops its guess', async () => {
     token: tokenOf('ada'),
     directory: ada.directory,
   }
-  const old = (await releasedClient('c3c8d1a7')).connect(node.url, options)
+  const old = (await releasedClient('5e9ff9c4')).connect(node.url, options)
   await old.sync.caughtUp()
   for (const reader of [node.state, old])
     await expect.poll(() => shownBy(reader)).toEqual({ a: { by: 'ada' }, left: 9 })

@@ -12,6 +12,7 @@ import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { firstSeed, runCount } from '../../support/tiers.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 // A shop's clock goes wrong while its link is down. Its tills A and B and the office sell and take stock at random.
 // Each counter has its own history, and is compared with the result of its writes in their real order.
@@ -59,10 +60,7 @@ async function tillAt(shop: Node, name: string, env: ManualEnv) {
     overruled: () => status.state.overruled.map(({ write }) => write.path),
     async connect() {
       offlineCopy.clear()
-      await outbox.opened({
-        ...{ node: 'shop', epoch: '', time: shop.store.time(), maxClockDriftMs: 60_000 },
-        ...{ batches: true, renames: true, causal: true },
-      })
+      await outbox.opened({ ...HELLO, node: 'shop', time: shop.store.time() })
       await expect.poll(() => status.state.pending, { interval: 1 }).toBe(0)
     },
     async disconnect() {

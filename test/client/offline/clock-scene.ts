@@ -10,7 +10,8 @@ import {
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { system } from '../../../src/client/system.ts'
-import { openOutbox, storeOn } from './outboxes.ts'
+import { openOutbox, storeOn, withoutCausality } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 export class FastEnv extends ManualEnv {
   aheadNs = 3_600_000_000_000n
@@ -28,7 +29,7 @@ export async function shop(isReleased = false) {
   const status = new SyncStatus(() => Promise.resolve(), false)
   let outbox: Outbox | undefined
   onTestFinished(() => outbox?.close())
-  const connect = async (line: 'works' | 'loses answers' = 'works', renames = true, at = node) => {
+  const connect = async (line: 'works' | 'loses answers' = 'works', at = node) => {
     outbox?.close()
     outbox = await openOutbox(storage, {
       platform: system,
@@ -36,21 +37,16 @@ export async function shop(isReleased = false) {
       async ask(fields) {
         const asked = fieldsIn(`{${fields}}`)
         const client = JSON.parse(asked.get('client')!) as string
-        const [items, reports] = [readDelivery(asked.get('data')!), new Map<ClientWrite, string>()]
+        const writes = asked.get('data')!
+        const items = readDelivery(isReleased ? withoutCausality(writes) : writes)
+        const reports = new Map<ClientWrite, string>()
         const results = await at.state.text.deliver(client, items, undefined, reports)
         if (line === 'works') return resultsJson(results, items, reports)
         throw new Error('the line is cut')
       },
     })
-    const hello = {
-      // A client of 0.5.0 sets its writes back alike at every node.
-      node: isReleased ? '' : at.store.nodeId,
-      epoch: '',
-      maxClockDriftMs: 60_000,
-      batches: true,
-      renames,
-      causal: renames && !isReleased,
-    }
+    // A client of 0.5.0 sets its writes back alike at every node.
+    const hello = { ...HELLO, node: isReleased ? '' : at.store.nodeId }
     const opened = outbox
     const reconnect = () => opened.opened({ ...hello, time: at.store.time() })
     await reconnect()

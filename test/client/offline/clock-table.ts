@@ -8,7 +8,8 @@ import { doubtfulCounts } from '../../../src/core/merge/merge.ts'
 import { createServer, type Server, type ServerOptions } from '../../../src/index.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
-import { openOutbox, storeOn } from './outboxes.ts'
+import { openOutbox, storeOn, withoutCausality } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 // A write waits on a till while its shop's clock is corrected, and competes with one other write. The till has no copy
 // of the entry, so its own check for conflicts reports nothing.
@@ -187,17 +188,15 @@ function tillOn(env: ManualEnv, client: Situation['client']) {
       ...{ platform, name: 'till', status, reconnect: () => undefined, changed: () => undefined },
       async ask(fields) {
         const asked = fieldsIn(`{${fields}}`)
-        const items = readDelivery(asked.get('data')!)
+        const writes = asked.get('data')!
+        const items = readDelivery(client === 'current' ? writes : withoutCausality(writes))
         const results = await state.text.deliver(JSON.parse(asked.get('client')!) as string, items)
         return resultsJson(results, items, new Map())
       },
     })
-    // A client of 0.5.0 reports no steps, and sets its writes back alike at every node.
-    const causal = client === 'current'
-    await outbox.opened({
-      ...{ node: causal ? store.nodeId : '', epoch: '', time: store.time() },
-      ...{ maxClockDriftMs: 60_000, batches: true, renames: true, causal },
-    })
+    // A client of 0.5.0 sets its writes back alike at every node.
+    const node = client === 'current' ? store.nodeId : ''
+    await outbox.opened({ ...HELLO, node, time: store.time() })
     return outbox
   }
   return { status, start }

@@ -114,7 +114,7 @@ test.each([
     await node.state.add('stock', { left: -3 })
     pass()
     if (when === 'after') await correct().then(exchange)
-    await connect('works', true, where === 'the shop' ? node : office)
+    await connect('works', where === 'the shop' ? node : office)
     await delivered()
     await correct()
     expect([await exchange(), status.state.overruled]).toEqual([{ left: 7 }, []])
@@ -130,7 +130,7 @@ test.each(['set', 'patch'] as const)(
     await (await connect('loses answers')).write(stock(op, 10), undefined, seen)
     await node.state.add('stock', { left: -3 })
     expect(await dataAt('stock')).toEqual({ left: 7 })
-    await connect('works', true, office)
+    await connect('works', office)
     await delivered()
     expect(await exchange()).toEqual({ left: 7 })
   },
@@ -337,7 +337,7 @@ test.each(
     pass()
     await correct().then(exchange)
     pass(awayMin * 60_000)
-    await connect('works', true, office)
+    await connect('works', office)
     await delivered()
     expect(await exchange()).toEqual({ left: 7 })
   },
@@ -415,7 +415,7 @@ test.each([
     await correct()
     if (when === 'after') await exchange()
     pass(900_000)
-    const moved = await connect('works', true, office)
+    const moved = await connect('works', office)
     await delivered()
     await exchange()
     expect(await uncertain()).toEqual(['left'])
@@ -461,7 +461,7 @@ test.each(['an old error of the node', 'the delay of an offline sale'])(
       await correct()
       env.aheadNs = 48n * HOUR_NS
     } else {
-      const seller = await connect('works', true, office)
+      const seller = await connect('works', office)
       seller.lost()
       await seller.write(stock('add', -1))
       pass(600_000)
@@ -493,7 +493,7 @@ test.each([
     const { node, office, connect, pass, other, delivered, correct, exchange, uncertain } =
       await fleet(aheadNs)
     pass(900_000)
-    const till = await connect('works', true, home === 'the shop' ? node : office)
+    const till = await connect('works', home === 'the shop' ? node : office)
     if (home === 'the shop') till.lost()
     await till.write(stock('add', -1))
     pass()
@@ -502,7 +502,7 @@ test.each([
     await till.write(stock('add', -3))
     await correct()
     pass(900_000)
-    await connect('works', true, office)
+    await connect('works', office)
     await delivered()
     await exchange()
     expect(await uncertain()).toEqual(counters)
@@ -528,7 +528,7 @@ test.each([
     if (when === 'after') await till.write(stock('add', -3))
     await correct()
     pass()
-    const moved = await connect('works', true, office)
+    const moved = await connect('works', office)
     await delivered()
     await office.store.merge([(await node.store.newest('stock'))!], { peer: node.store.nodeId })
     expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, counters])
@@ -598,7 +598,7 @@ test.each(
     await correct()
     if (to === 'the office after the merge') await exchange()
     pass(900_000)
-    await connect('works', true, staysAtShop ? node : office)
+    await connect('works', staysAtShop ? node : office)
     await delivered()
     if (to === 'the office before the merge') {
       const [ofShop, ofOffice] = [

@@ -73,7 +73,7 @@ test.each([
     expect(await other.state.get('stock')).toMatchObject({ data: { left: 7 } })
 
     env.aheadNs = 0n
-    await connect('works', true, other)
+    await connect('works', other)
     await expect.poll(() => status.state.pending).toBe(0)
     expect(await other.state.get('stock')).toMatchObject({ data: { left: 7 } })
     if (when === 'before') expect(status.state.overruled).toEqual([])
@@ -93,14 +93,6 @@ test('a counter reset that was queued while the clock was fast keeps the later a
   await connect()
   await expect.poll(() => status.state.pending).toBe(0)
   expect(await dataAt('stock')).toEqual({ left: 7 })
-})
-
-test('after a clock correction, a write stays pending at an older node, which would mistake it for a repeat', async () => {
-  const { env, status, connect } = await shop()
-  await (await connect('works', false)).write([{ op: 'set', path: 'a', data: 1 }])
-  env.aheadNs = 0n
-  await (await connect('works', false)).write([{ op: 'set', path: 'b', data: 1 }])
-  expect(status.state).toMatchObject({ pending: 1, lastError: { code: 'SKERRY_STAMP_AHEAD' } })
 })
 
 test('after a fast clock is corrected, sales that waited offline count, and the status reports the future timestamps', async () => {

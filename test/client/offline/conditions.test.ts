@@ -3,7 +3,6 @@ import { expect, test } from 'vitest'
 import { type Client, connect, type KeptList } from '../../../src/client.ts'
 import type { Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { dataOf, NOWHERE, tablet } from './tablet.ts'
 
@@ -84,21 +83,6 @@ test('an own write that moves an entry out of its list evicts it', async () => {
   await expect((await device.start()).get('visits/a')).rejects.toMatchObject({
     code: 'SKERRY_OFFLINE',
   })
-})
-
-test('a node of 0.3.0 serves a keep with conditions as a watch', async () => {
-  const node = await (await releasedBuild('26987e77')).createServer({ port: 0, memory: true })
-  try {
-    await node.listen()
-    for (const id of ['a', 'b']) await node.state.set(`visits/${id}`, { day: 1 })
-    const device = tablet({ keep })
-    await device.visit(node)
-    await node.state.set('visits/b', { day: 2 })
-    await device.visit(node)
-    expect(await idsOf(await device.start())).toEqual(['a'])
-  } finally {
-    await node.close()
-  }
 })
 
 test('an invalid keep option is reported', async () => {

@@ -7,11 +7,11 @@ import { readDelivery, resultsJson } from '../../../src/state/writes/client-writ
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected, untilOnline } from '../connected.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { meet, PATH, shop } from '../../core/merge/shop.ts'
 import { system } from '../../../src/client/system.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 const SALE = { left: -1 }
 const LINE = { op: 'add', path: PATH, data: SALE } as const
@@ -56,21 +56,6 @@ test('an offline client goes on at a node that lacks its earlier additions, afte
     { left: 9 },
   ])
 })
-
-test.each([false, true])(
-  'an addition for a node of an earlier release is refused and holds up nothing, with offline: %s',
-  async (offline) => {
-    const node = await (await releasedBuild('7deacef')).createServer({ port: 0, memory: true })
-    onTestFinished(() => node.close())
-    await node.listen()
-    const client = connected(node.url, { offline })
-    await untilOnline(client)
-    await client.get(PATH)
-    await expect(client.add(PATH, SALE)).rejects.toMatchObject({ code: 'SKERRY_BATCH_UNSUPPORTED' })
-    await client.set('after', 1)
-    await expect.poll(() => node.state.get('after')).not.toBe(null)
-  },
-)
 
 /** A till whose sale has a line for the lamp between others, at a node that has only tea. */
 async function selling(filter: Filter) {
@@ -187,13 +172,7 @@ test.each([1, 2])(
         },
       })
       onTestFinished(() => outbox.close())
-      await outbox.opened({
-        node: '',
-        epoch: '',
-        maxClockDriftMs: 60_000,
-        batches: true,
-        time: node.store.time(),
-      })
+      await outbox.opened({ ...HELLO, node: '', time: node.store.time() })
       if (node === fast) await outbox.write(Array.from({ length }, () => LINE))
       else await expect.poll(() => outbox.writes).toEqual([])
       outbox.close()

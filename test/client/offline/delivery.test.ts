@@ -8,6 +8,7 @@ import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
 import { system } from '../../../src/client/system.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 const WRITTEN = { outcome: 'written' }
 const refusal = (code: string, status = 400) => ({
@@ -36,8 +37,7 @@ async function outboxOf(answer: () => unknown, storage = storeOn(), globals = {}
   const user = { name: 'o', status, platform: simulated, ask, reconnect: vi.fn(), changed: vi.fn() }
   const outbox = await openOutbox(storage, user)
   onTestFinished(() => outbox.close())
-  const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 60_000, batches: true }
-  const connect = () => outbox.opened({ ...hello, time: env.now() })
+  const connect = () => outbox.opened({ ...HELLO, time: env.now() })
   await connect()
   const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)
   const seconds = () => asked.map(({ atMs }) => atMs / 1000)
@@ -245,18 +245,6 @@ describe('a delivery', () => {
     },
   )
 
-  test('sends back the receipts of earlier additions to its path', async () => {
-    const receipts = { a: { n: 'of a' }, b: { n: 'of b' } }
-    const { outbox, asked, pass } = await outboxOf(() => [WRITTEN, { receipts }])
-    for (let n = 0; n < 2; n++) {
-      await outbox.write([{ op: 'add', path: 'a', data: { n: 1 } }])
-      await pass()
-    }
-    expect(asked.map(({ members }) => /"receipts".*/.exec(members)?.[0])).toEqual([
-      ...[undefined, '"receipts":{"a":{"n":"of a"}}'],
-    ])
-  })
-
   test("identifies each write's predecessor in its own outbox, refused ones too", () => {
     const write = (stamp: bigint, more = {}): PendingWrite => {
       return { kind: 'delete', path: 'a', stamp, ...more }
@@ -265,7 +253,7 @@ describe('a delivery', () => {
     const refused = [{ write: write(2n), ...refusal('X') }]
     const sent = Array.from(deliveriesOf({ client: 'c', writes, refused }), ({ client, texts }) => [
       client,
-      ...texts.map((text) => text.replace('{"kind":"delete",', '').replace('"path":"a",', '')),
+      ...texts.map((text) => text.replace(/\{"kind":"delete",|"path":"a",|"stepMs":0,/g, '')),
     ])
     expect(sent).toEqual([
       ['c', '"stamp":1,"outbox":"c","after":0,"ifExists":true}'],
@@ -301,25 +289,22 @@ test('a storage that fails at an automatic retry is reported as lastError', asyn
 describe('timestamps', () => {
   const SECOND = 1_000_000_000n
 
-  test.each([
-    ['null', 1130n],
-    ['5000000000', 5110n],
-  ])('follow the time of a node that answers %s to a ping of 20 ms', async (answer, laterMs) => {
+  test('follow the time of a node that answers a ping after 20 ms', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     onTestFinished(() => void vi.useRealTimers())
     vi.advanceTimersByTime(7)
-    const greeting = { node: 'n', epoch: 'e', maxClockDriftMs: 1, time: SECOND }
+    const greeting = { ...HELLO, maxClockDriftMs: 1, time: SECOND }
     const hello = await withLiveClock(system, greeting, async () => {
       vi.advanceTimersByTime(20)
-      return answer === 'null' ? undefined : BigInt(answer)
+      return 5n * SECOND
     })
     vi.advanceTimersByTime(100)
-    expect(hello.time / 1_000_000n).toBe(laterMs)
+    expect(hello.time / 1_000_000n).toBe(5110n)
   })
 
   test('are made anew by the limit of the node, one for each part of a batch', () => {
     const timestamps = new Timestamps({ ...system, nowMs: () => 50_000, monotonicMs: () => 0 })
-    const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 1000, time: 100n * SECOND }
+    const hello = { ...HELLO, maxClockDriftMs: 1000, time: 100n * SECOND }
     const offset = timestamps.syncWith(hello)
     const record = { client: 'c', mark: 102n * SECOND, delivered: 0n, offset }
     const part = { kind: 'set', path: 'a', data: 1 }
@@ -331,10 +316,10 @@ describe('timestamps', () => {
     } as const
     const stamp = 100n * SECOND + 2n
     expect(offset).toBe(50n * SECOND)
-    expect(timestamps.corrected(record, [batch], offset)).toEqual([
-      { ...record, mark: stamp },
-      [{ ...batch, stamp, setBack: batch.stamp - stamp }],
-    ])
+    const [corrected, writes] = timestamps.corrected(record, [batch], offset)
+    const { client } = corrected
+    expect([client === record.client, corrected.mark]).toEqual([false, stamp])
+    expect(writes).toEqual([{ ...batch, stamp, setBack: batch.stamp - stamp, client, outbox: 'c' }])
     expect(timestamps.corrected(record, [], offset)[0].mark).toBeLessThan(101n * SECOND)
   })
 })

@@ -7,8 +7,8 @@ import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { KEPT } from './catalogue.ts'
 
 export const RELEASES = {
-  '0.3.0': await releasedClient('26987e77'),
-  '0.4.0': await releasedClient('f2f22282'),
+  '0.5.0': await releasedClient('5e9ff9c4'),
+  '0.8.0': await releasedClient('abd2df5e'),
 }
 export const ADA = { token: tokenOf('ada') }
 export const reading = async (grant: object) => ({

@@ -15,13 +15,13 @@ import { deviceStorageSuite } from '../../../src/testing/device-storage.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { arrives, tokenOf } from '../../features/files/scene.ts'
 import { markersIn } from '../../support/markers.ts'
-import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, ARTICLES, KEPT, stockedNode } from './catalogue.ts'
 import { KEY, sealed } from './sealed.ts'
 import { sqlDatabase } from './sql-database.ts'
 import { dataOf, NOWHERE, tablet } from './tablet.ts'
+import { loadFrozen } from './frozen.ts'
 
 const ON = { encryption: KEY }
 const WRONG = { encryption: { key: () => new Uint8Array(32).fill(8) } }
@@ -61,8 +61,8 @@ class Phone {
     }
   }
 
-  open(options: ClientOptions = {}, url = NOWHERE, build = { connect }): Client {
-    const client = build.connect(url, {
+  open(options: ClientOptions = {}, url = NOWHERE): Client {
+    const client = connect(url, {
       WebSocket,
       offline: 'app',
       storage: this.storage(),
@@ -73,8 +73,8 @@ class Phone {
   }
 
   /** Writes a report with a photo while offline. */
-  async report(name: string, options: ClientOptions = {}, build = { connect }) {
-    const client = this.open(options, NOWHERE, build)
+  async report(name: string, options: ClientOptions = {}) {
+    const client = this.open(options)
     const photo = await client.files.put(new Blob([PHOTO, name]))
     await client.set(`reports/${name}`, photo)
     await client.close()
@@ -512,7 +512,7 @@ describe('a plain storage', () => {
   test('keeps a write that has the timestamp of an encrypted one for a later start', async () => {
     const [node, phone] = [await runningNode(), new Phone()]
     await phone.report('a', ON)
-    await phone.report('b', {}, await releasedClient('f2f22282'))
+    await loadFrozen('f2f22282', 'report', phone.storage())
     const [key] = phone.databases.get(SEALED)!.table('outbox').keys()
     const outbox = phone.databases.get('skerry app')!.table('outbox')
     const [write] = outbox.values()
@@ -558,10 +558,9 @@ describe('a plain storage', () => {
   test.each(['26987e77', 'f2f22282'] as const)(
     'that release %s fills later goes to the right user',
     async (release) => {
-      const [phone, build] = [new Phone(), await releasedClient(release)]
+      const phone = new Phone()
       for (const token of ['ada', 'bob']) await phone.report(token, { ...ON, token })
-      await phone.open({}, NOWHERE, build).erase({ unsent: true })
-      await phone.report('late', { token: 'bob' }, build)
+      await loadFrozen(release, 'beside encrypted', phone.storage())
       expect(phone.hasPlainText).toBe(true)
       expect(await phone.reports({ ...ON, token: 'ada' })).toEqual(['ada'])
       expect(await phone.reports({ ...ON, token: 'bob' })).toEqual(['bob', 'late'])

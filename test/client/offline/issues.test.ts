@@ -134,7 +134,7 @@ test('refused offline writes keep their issues through a reload, in a storage th
   await expect.poll(errors).toMatchObject(Array(4).fill(refusal))
   await client.close()
 
-  const released = await releasedClient('c3c8d1a7')
+  const released = await releasedClient('abd2df5e')
   const old = released.connect(node.url, {
     WebSocket,
     token,

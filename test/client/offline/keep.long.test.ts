@@ -1,9 +1,7 @@
 import { expect, test } from 'vitest'
 import { addArticles } from '../../../bench/lib/articles.ts'
-import { releasedBuild, RELEASES } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { untilOnline } from '../connected.ts'
-import { dataOf, lineTo, tablet } from './tablet.ts'
+import { lineTo, tablet } from './tablet.ts'
 import { expectSameAnswers, keep } from './keep-scene.ts'
 
 test('a synced glob loads in pages, resumes after a disconnect, and then fetches only what differs', async () => {
@@ -34,18 +32,4 @@ test('a synced glob loads in pages, resumes after a disconnect, and then fetches
   await device.visit(node)
   expect(device.line.bytes).toBeLessThan(10_000)
   await expectSameAnswers(await device.start(), node)
-})
-
-test.each(RELEASES)('a glob is synced from a node of %s too', async (commit) => {
-  const node = await (await releasedBuild(commit)).createServer({ memory: true, port: 0 })
-  await node.listen()
-  const ask = (method: string, id: string) =>
-    fetch(`${node.url}/articles/${id}`, { method, body: '{}' })
-  for (const id of 'ab') await ask('POST', id)
-  const client = await tablet({ keep }).visit(node)
-  await ask('DELETE', 'a')
-  await expect.poll(() => client.get('articles/a')).toBeNull()
-  await node.close()
-  await untilOnline(client, false)
-  expect(dataOf(await client.list('articles/*'))).toEqual({ b: {} })
 })

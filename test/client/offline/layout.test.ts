@@ -6,18 +6,27 @@ import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
-import { directory } from '../../server/directory.ts'
 import { Quota } from './quota.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
+import { loadFrozen } from './frozen.ts'
 
-const released = await releasedClient('26987e77')
+const released = await releasedClient('abd2df5e')
 const NOTES = { 1: 'one', 2: 'two', 3: 'three' }
 const ARTICLES = { tea: 'green', lamp: 'tall', rope: 'long' }
 
+/** Starts a node with the very versions that the frozen storages of 0.3.0 have. */
 async function shop(options = {}) {
-  const node = await runningNode(options)
-  for (const [id, data] of Object.entries(NOTES)) await node.state.set(`notes/${id}`, data)
-  for (const [id, data] of Object.entries(ARTICLES)) await node.state.set(`articles/${id}`, data)
+  const node = await runningNode({ id: 'shop', ...options })
+  const entries = Object.entries({ notes: NOTES, articles: ARTICLES }).flatMap(([folder, all]) =>
+    Object.entries(all).map(([id, data]) => ({ path: `${folder}/${id}`, data: `"${data}"` })),
+  )
+  const versions = entries.map((entry, at) => ({
+    ...entry,
+    created: 1_700_000_000_000_000_000n + BigInt(at),
+    updated: 0n,
+    origin: 'office',
+  }))
+  await node.store.merge(versions, { peer: 'office' })
   return node
 }
 
@@ -29,7 +38,7 @@ function browser(options: current.ClientOptions = {}) {
   const engines = new Map<string, MemoryEngine>()
   const storage = async (name: string) =>
     engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
-  const all = { WebSocket, offline: crypto.randomUUID(), storage, keep: ['articles/*'], ...options }
+  const all = { WebSocket, offline: 'app', storage, keep: ['articles/*'], ...options }
   const open = (build: typeof current, url = NOWHERE, more = {}) => {
     const tab = build.connect(url, { ...all, ...more })
     onTestFinished(async () => void (await tab.close()))
@@ -59,12 +68,13 @@ function browser(options: current.ClientOptions = {}) {
     const found = (await rows()).filter(({ lines }) => lines?.includes(text))
     return [...new Set(found.map(({ pattern }) => pattern.trim().split(' ')[0]))]
   }
-  return { open, visit, offline, rows, blocksWith, engines }
+  const leftByOldTab = (scene: string) => loadFrozen('26987e77', scene, all.storage)
+  return { leftByOldTab, open, visit, offline, rows, blocksWith, engines }
 }
 
-test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stays intact for both releases', async () => {
-  const [node, { visit, offline, blocksWith }] = [await shop(), browser()]
-  await visit(released, node, 'notes/*')
+test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stays intact for a tab of 0.8.0', async () => {
+  const [node, { leftByOldTab, visit, offline, blocksWith }] = [await shop(), browser()]
+  await leftByOldTab('lists')
   expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
   await visit(current, node)
   expect([await blocksWith('articles/'), await blocksWith('notes/')]).toEqual([
@@ -75,7 +85,7 @@ test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stay
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
 })
 
-test('an open tab of 0.3.0 writes and erases beside a new one that has regrouped the blocks', async () => {
+test('an open tab of 0.8.0 writes and erases beside a new one', async () => {
   const [node, { open, offline, blocksWith }] = [await shop(), browser()]
   const old = open(released, node.url)
   await old.sync.caughtUp()
@@ -96,11 +106,9 @@ test('an open tab of 0.3.0 writes and erases beside a new one that has regrouped
 })
 
 test('an entry that a tab of 0.3.0 has removed for lack of a permission does not come back', async () => {
-  const before = await shop({ tokenFile: await reading('**') })
   const after = await shop({ tokenFile: await reading('articles/*') })
-  const { open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })
-  await visit(current, before, 'notes/*')
-  await visit(released, after)
+  const { leftByOldTab, open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })
+  await leftByOldTab('revoked')
   await expect(open(current).get('notes/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
   expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, undefined])
   await visit(current, after)
@@ -109,35 +117,10 @@ test('an entry that a tab of 0.3.0 has removed for lack of a permission does not
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, undefined])
 })
 
-test('a tab that has dropped the other blocks adopts no complete list from a tab of 0.3.0 that still has them', async () => {
-  const disk = { memory: false, data: await directory() }
-  const before = await shop({ ...disk, tokenFile: await reading('**') })
-  await before.state.set('memos/1', 'revoked')
-  const { open, visit } = browser({ token: tokenOf('ada') })
-  await visit(current, before, 'notes/*', 'memos/*')
-  await before.close()
-  const after = await runningNode({ ...disk, tokenFile: await reading('articles/*', 'notes/*') })
-  const old = open(released, after.url)
-  await old.sync.caughtUp()
-  const tab = open(current)
-  await tab.list('articles/*')
-  await after.state.set('notes/1', 'changed')
-  await old.list('notes/*')
-  await old.sync.caughtUp()
-  await expect.poll(async () => (await tab.get('notes/1'))?.data).toBe('changed')
-  const list = await tab.list('notes/*')
-  expect([dataOf(list), list.complete]).toEqual([{ 1: 'changed' }, false])
-})
-
 test('a version that a tab of 0.3.0 has rolled back, as after a restore, does not come back', async () => {
   const restored = await shop()
-  const [node, { open, visit, offline }] = [await shop(), browser()]
-  await node.state.set('notes/1', 'lost')
-  await visit(current, node, 'notes/*')
-  const old = open(released, restored.url)
-  await old.sync.caughtUp()
-  expect(await old.get('notes/1')).toMatchObject({ data: 'one' })
-  await old.close()
+  const { leftByOldTab, open, visit, offline } = browser()
+  await leftByOldTab('rolled back')
   for (let reloads = 0; reloads < 2; reloads++) {
     expect(await open(current).get('notes/1')).toMatchObject({ data: 'one' })
     expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, 'partial'])
@@ -147,8 +130,8 @@ test('a version that a tab of 0.3.0 has rolled back, as after a restore, does no
 
 test('a device without room for the new layout evicts nothing for it', async () => {
   const [node, quota] = [await shop(), new Quota(Infinity)]
-  const { open, visit, offline } = browser({ storage: quota.storage })
-  await visit(released, node, 'notes/*')
+  const { leftByOldTab, open, offline } = browser({ storage: quota.storage })
+  await leftByOldTab('lists')
   let refusals = 0
   quota.onRefusal = () => refusals++
   quota.bytes = quota.used + 40

@@ -5,12 +5,13 @@ import { type ClientRecord } from '../../../src/client/offline/storage/schema.ts
 import { system } from '../../../src/client/system.ts'
 import type { Hello } from '../../../src/core/protocol/greeting.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 const NOW_MS = 1_767_602_580_000
 const NOW = BigInt(NOW_MS) * 1_000_000n
 const SECOND = 1_000_000_000n
 
-const hello: Hello = { node: 'node', epoch: 'epoch', maxClockDriftMs: 60_000, time: NOW }
+const hello: Hello = { ...HELLO, time: NOW }
 const WRITTEN = '{"outcome":"written"}'
 
 interface Delivered {
@@ -308,18 +309,19 @@ test('a write on a connection that died unnoticed is pending after 5 s', async (
   expect(await Promise.race([written, late])).toMatchObject({ outcome: 'pending' })
 })
 
-test('a batch waits for an older node to be upgraded, and holds up no other write', async () => {
-  const { outbox, deliveries, status } = await outboxWith({}, [])
+test('a batch that an earlier client has stored as unsupported is sent at the next connection', async () => {
+  const { outbox, deliveries, node, status } = await outboxWith({}, [])
   const set = (path: string) => ({ op: 'set', path, data: 1 }) as const
+  const error = { code: 'SKERRY_BATCH_UNSUPPORTED', status: 400, message: 'too old' }
   await outbox.write([set('a'), set('b')])
-  await outbox.write([set('c')])
+  node.answer = () => [JSON.stringify({ error })]
   await outbox.opened(hello)
   await vi.advanceTimersByTimeAsync(0)
-  expect(deliveries).toMatchObject([[{ path: 'c' }]])
-  expect(status.state.refused).toMatchObject([{ error: { code: 'SKERRY_BATCH_UNSUPPORTED' } }])
-  await outbox.opened({ ...hello, batches: true })
+  expect(status.state.refused).toMatchObject([{ error }])
+  node.answer = () => [WRITTEN]
+  await outbox.opened(hello)
   await vi.advanceTimersByTimeAsync(0)
-  expect(deliveries[1]!.at(-1)).toMatchObject({ path: 'b' })
+  expect([deliveries[1]!.at(-1)!.path, status.state.refused]).toEqual(['b', []])
 })
 
 test('writes of a device whose clock was an hour fast go back by that hour, and not to the time of their delivery', async () => {
@@ -327,7 +329,7 @@ test('writes of a device whose clock was an hour fast go back by that hour, and 
     ['a', NOW - 600n * SECOND],
     ['b', NOW - 300n * SECOND],
   ])
-  await outbox.opened({ ...hello, renames: true, time: NOW - 3600n * SECOND })
+  await outbox.opened({ ...hello, time: NOW - 3600n * SECOND })
   await vi.advanceTimersByTimeAsync(50)
   expect(deliveries.flat().map(({ stamp }) => (NOW - stamp) / SECOND)).toEqual([4200n, 3900n])
 })

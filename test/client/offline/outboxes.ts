@@ -4,6 +4,11 @@ import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/e
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
 
+/** Makes the writes of a delivery those of a client of 0.5.0, which reports no step and no version that it has seen. */
+export function withoutCausality(writes: string): string {
+  return writes.replace(/,"(stepMs|seen|serial)":-?\d+|,"base":"(?:[^"\\]|\\.)*"/g, '')
+}
+
 export function storeOn(engine: Engine = new MemoryEngine()): OutboxStore {
   return new OutboxStore(new Storage(system, (begin) => begin(engine)))
 }

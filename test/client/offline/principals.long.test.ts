@@ -7,6 +7,8 @@ import { Application } from '../../browser/application.ts'
 import { PageServer } from '../../browser/bundle.ts'
 import { Browser, shareChromium, whyNoChromium } from '../../browser/chromium.ts'
 import { Cutter } from '../../browser/cutter.ts'
+import type { Dump } from '../../browser/pages/dump.ts'
+import { unzipped } from '../../released/directory.ts'
 
 shareChromium()
 
@@ -48,12 +50,13 @@ class Device {
   }
 
   /** Closes the page that is open, and opens the application anew. */
-  async signIn(token: string, online: boolean, release?: '2a2224f'): Promise<Application> {
+  async signIn(token: string, online: boolean, dump?: Dump): Promise<Application> {
     await this.#open?.page.close()
     if (online) this.#cutter.mend()
     else this.#cutter.cut()
     this.#open = new Application(await this.#browser.visit(this.#origin))
-    await this.#open.call('connect', this.#cutter.host, true, token, release)
+    if (dump) await this.#open.call('load', dump)
+    await this.#open.call('connect', this.#cutter.host, 'app', token)
     if (online) await this.#open.until({ online: true, pending: 0 })
     return this.#open
   }
@@ -112,13 +115,11 @@ test('in Chromium: a storage erased at sign-out returns no data and delivers no 
 
 test('in Chromium: entries and pending writes stored by release 0.1.0 go only to the first user who signs in', async (context) => {
   const device = await Device.start(context)
-  const before = await device.signIn(ADA, true, '2a2224f')
-  await before.call('set', 'notes/ada/1', 'read')
-  await before.call('get', 'notes/ada/1')
-  await device.cut()
-  await before.call('set', 'notes/ada/2', 'unsent')
+  const read = { path: 'notes/ada/1', created: 1n, updated: 0n, origin: 'office', data: '"read"' }
+  await device.server.store.merge([read], { peer: 'office' })
+  const dump = JSON.parse(await unzipped('browser-of-user.json.gz')) as Dump
 
-  const ada = await device.signIn(ADA, false)
+  const ada = await device.signIn(ADA, false, dump)
   expect(await ada.call('get', 'notes/ada/1')).toMatchObject([{ data: 'read' }])
   await ada.until({ pending: 1 })
   const bob = await device.signIn(BOB, true)

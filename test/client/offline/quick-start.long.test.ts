@@ -126,7 +126,7 @@ test('a sale on a full device waits for the load, and then displaces only the st
   expect(await browser.open().list(KEPT)).toHaveLength(ARTICLES)
 })
 
-test.each(['0.3.0', '0.4.0'] as const)(
+test.each(['0.5.0', '0.8.0'] as const)(
   'a tab of %s lists, sells and erases beside one that loads',
   async (release) => {
     const [node, browser] = [await stockedNode(), browserOn()]
@@ -242,7 +242,7 @@ test('an answer during the load equals the one after it', async () => {
   const scene = fc.record({
     ...{ saved: writes, acknowledged: writes, pending: writes },
     event: fc.constantFrom('', '', '', '', 'narrowed', 'older tab before', 'older tab meanwhile'),
-    release: fc.constantFrom('0.3.0', '0.4.0'),
+    release: fc.constantFrom('0.5.0', '0.8.0'),
     reads: fc.array(fc.oneof(path, query, query, query), { minLength: 25, maxLength: 25 }),
   })
   const property = fc.asyncProperty(

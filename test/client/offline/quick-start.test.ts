@@ -4,6 +4,7 @@ import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, browserOn, KEPT, stockedNode } from './catalogue.ts'
 import { RELEASES, ADA, reading, untilGreeted } from './early-answers.ts'
+import { loadFrozen } from './frozen.ts'
 
 test('a greeting with a conditional permission ends the early answers', async () => {
   const browser = browserOn(undefined, ADA)
@@ -44,21 +45,31 @@ test('a load that ends after a change of user shows nothing of the last one', as
   await expect.poll(() => seen).toEqual(['mine'])
 })
 
-test.each([
-  ['0.3.0', 'its erase'],
-  ['0.4.0', 'its erase'],
-  ['0.4.0', 'the next start'],
-] as const)('what a tab of %s removes leaves the stored indexes at %s', async (release, end) => {
+test.each(['0.5.0', '0.8.0'] as const)('a tab of %s erases the stored indexes', async (release) => {
   const [node, browser] = [await stockedNode(), browserOn()]
-  const isStored = async () => (await browser.rows()).some((row) => /\bc5\b/.test(toText(row)))
   await browser.stockUp(node.url, 'code')
-  await node.state.delete('articles/5')
   const old = browser.open(node.url, RELEASES[release])
   await old.sync.caughtUp()
-  expect(await isStored()).toBe(true)
-  await (end === 'its erase' ? old.erase() : browser.open().count(KEPT))
-  expect(await isStored()).toBe(false)
+  await old.erase()
+  expect(await browser.rows()).toEqual([])
 })
+
+test.each(['26987e77', 'f2f22282'])(
+  'stored indexes that a tab of %s has outdated give no answer, and go at the next start',
+  async (commit) => {
+    const browser = browserOn(undefined, { offline: 'app' })
+    const isStored = async () => (await browser.rows()).some((row) => /\bc5\b/.test(toText(row)))
+    await loadFrozen(commit, 'stale index', async () => browser.engine)
+    expect(await isStored()).toBe(true)
+    const tab = browser.open()
+    const found = await Promise.all(
+      ['c5', 'c3', 'moved'].map((code) => tab.list(KEPT, { where: { code } })),
+    )
+    expect(found.map(({ length }) => length)).toEqual([0, 0, 1])
+    await tab.count(KEPT)
+    expect(await isStored()).toBe(false)
+  },
+)
 
 test('the stored indexes keep no value of an entry that is deleted, changed or forbidden', async () => {
   const [node, browser] = [await stockedNode(await reading({})), browserOn(undefined, ADA)]

@@ -33,10 +33,10 @@ async function chat(quota: QuotaOptions, open = connect) {
 
 const upTo = (length: number) => Array.from({ length }, (_, n) => n)
 
-test.each(['this release', '0.7.0'])(
+test.each(['this release', '0.5.0'])(
   'a client of %s waits for its quota, and loses nothing',
   async (release) => {
-    const open = release === '0.7.0' ? (await releasedClient('c3c8d1a7')).connect : connect
+    const open = release === '0.5.0' ? (await releasedClient('5e9ff9c4')).connect : connect
     const { node, deviceOf, numbersOf } = await chat({ writesPerMinute: 6000 }, open)
     const ada = deviceOf('ada')
     await ada.sync.caughtUp()
@@ -51,7 +51,7 @@ test.each(['this release', '0.7.0'])(
     await ada.sync.caughtUp()
     expect([arrivals, await numbersOf('ada')]).toEqual([upTo(150), upTo(150)])
     expect(ada.sync.state).toMatchObject({ pending: 0, refused: [] })
-    // The client of 0.7.0 keeps each error until its next connection.
+    // The client of 0.5.0 keeps each error until its next connection.
     if (open === connect) await expect.poll(() => ada.sync.state.lastError).toBeUndefined()
   },
 )

@@ -5,6 +5,7 @@ import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { entry, NOW_MS, pass, scriptedClient, snapshot } from '../scripted.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { SavedEntries } from '../../../src/client/offline/replica/saved-entries.ts'
+import { HELLO } from '../greeting.ts'
 
 const NOW = NOW_MS * 1e6
 
@@ -164,7 +165,7 @@ describe('a write', () => {
   test('that is retried keeps the report of its refusal until it is delivered', async () => {
     const { client, socket, answer } = await online()
     const counts = () =>
-      socket().sent.flatMap(({ op, data }) => (op === 'ping' && data ? [data] : []))
+      socket().sent.flatMap(({ op, path, data }) => (op === 'ping' && !path && data ? [data] : []))
     void client.set('a', 1).catch(String)
     await answer('deliver', { result: [{ error: { code: 'SKERRY_X', status: 400, message: '' } }] })
     await client.sync.retry()
@@ -271,7 +272,7 @@ describe('the storage of a user', () => {
 
   test('is not used online by a connection that ends before the node has sent its time', async () => {
     const { client, socket } = await scriptedClient({ offline: true })
-    await socket().say(0, { hello: { node: 'n', maxClockDriftMs: 1 }, time: NOW })
+    await socket().say(0, { hello: { ...HELLO, presence: true, maxClockDriftMs: 1 }, time: NOW })
     expect(client.sync.state.online).toBe(false)
     await socket().end()
     expect(await client.set('a', 1)).toMatchObject({ outcome: 'pending' })

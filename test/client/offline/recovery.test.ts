@@ -9,6 +9,7 @@ import { connected, untilOnline } from '../connected.ts'
 import { system } from '../../../src/client/system.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { openOutbox } from './outboxes.ts'
+import { HELLO } from '../greeting.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
 
@@ -90,7 +91,7 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
     Array.from({ length: 150 }, (_, n) => outbox.write([{ op: 'set', path: `s/${n}`, data: n }])),
   )
   const time = BigInt(Date.now()) * 1_000_000n
-  await outbox.opened({ node: 'node', epoch: 'epoch', maxClockDriftMs: 60_000, time })
+  await outbox.opened({ ...HELLO, time })
   await expect.poll(() => timers.has(2000) || deliveries > 20).toBe(true)
   // The third is the try that waits for the disk, and so learns that it is full.
   expect(deliveries).toBe(3)

@@ -6,7 +6,7 @@ import { Quota } from './quota.ts'
 import { as, sharedByTabs, shop, stalling } from './rotation.ts'
 import { lineTo, NOWHERE, tablet } from './tablet.ts'
 
-const RELEASES = ['5e9ff9c4', '4de540a1'] as const
+const RELEASES = ['5e9ff9c4', 'abd2df5e'] as const
 
 async function deviceOf(release: (typeof RELEASES)[number]) {
   const [{ node, arrived }, { connect }] = [await shop(), await releasedClient(release)]
@@ -63,20 +63,17 @@ test.for(RELEASES)('a storage that %s has left half delivered opens whole', asyn
   expect(quota.rows.filter((row) => /hada|sales|refunds/.test(row))).toEqual([])
 })
 
-test.for(RELEASES)(
-  'a tab of %s that misses a move writes on, until its storage is reused',
-  async (release) => {
-    const { node, arrived, old, device } = await deviceOf(release)
-    const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
-    onTestFinished(() => muted.mockRestore())
-    const tab = old(NOWHERE, as('ada', 2))
-    for (const path of ['sales/1', 'sales/2']) {
-      await tab.set(path, 1)
-      await device.visit(node, as('ada', 2))
-    }
-    const bob = await device.visit(node, as('bob'))
-    await expect(tab.set('sales/3', 1)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
-    await bob.set('sales/4', 1)
-    expect(arrived).toEqual(['sales/1', 'sales/2', 'sales/4'])
-  },
-)
+test('a tab of 0.5.0 that misses a move writes on, until its storage is reused', async () => {
+  const { node, arrived, old, device } = await deviceOf('5e9ff9c4')
+  const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+  onTestFinished(() => muted.mockRestore())
+  const tab = old(NOWHERE, as('ada', 2))
+  for (const path of ['sales/1', 'sales/2']) {
+    await tab.set(path, 1)
+    await device.visit(node, as('ada', 2))
+  }
+  const bob = await device.visit(node, as('bob'))
+  await expect(tab.set('sales/3', 1)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
+  await bob.set('sales/4', 1)
+  expect(arrived).toEqual(['sales/1', 'sales/2', 'sales/4'])
+})

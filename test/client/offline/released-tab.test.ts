@@ -8,7 +8,7 @@ import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 
 test.each(
-  (['26987e77', 'f2f22282'] as const).flatMap(
+  (['5e9ff9c4', 'abd2df5e'] as const).flatMap(
     (old) =>
       [
         [old, 'this version'],

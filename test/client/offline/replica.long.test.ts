@@ -1,10 +1,10 @@
+import { writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { WebSocket } from 'ws'
 import type { Client } from '../../../src/client.ts'
-import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
 import { dataOf, lineTo, NOWHERE, tablet } from './tablet.ts'
+import { unzipped } from '../../released/directory.ts'
 
 async function watched(watch: { live: boolean; value: unknown; close(): void }) {
   await expect.poll(() => watch.live, { interval: 2 }).toBe(true)
@@ -149,20 +149,7 @@ test('an overruled write stays in the sync state until it is dismissed', async (
 
 test('the storage of af1b43ed opens with its newest answers and its outbox', async () => {
   const [node, device] = [await runningNode(), tablet()]
-  const line = await lineTo(node)
-  for (const id of 'abc') await node.state.set(`x/${id}`, 1)
-  const old = (await releasedClient()).connect(line.url, {
-    WebSocket,
-    offline: 'app',
-    directory: device.directory,
-  })
-  await old.list('x/*')
-  await node.state.set('x/a', 2)
-  await node.state.delete('x/b')
-  for (const id of 'ab') await old.get(`x/${id}`)
-  line.cut()
-  await old.set('x/own', 3)
-  await old.close()
+  writeFileSync(`${device.directory}/skerry%20app.log`, await unzipped('af1b43ed/answers.log.gz'))
   for (let starts = 0; starts < 2; starts++) {
     const list = await (await device.start()).list('x/*')
     expect([dataOf(list), list.complete]).toEqual([{ a: 2, c: 1, own: 3 }, true])

@@ -1,17 +1,17 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import * as current from '../../../src/client.ts'
+import { type Client, connect } from '../../../src/client.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
+import { loadFrozen } from './frozen.ts'
 
 const ADA = 'ada-0123456789abcdef'
 const OFFLINE = { code: 'SKERRY_OFFLINE' }
 const INCOMPLETE = { code: 'SKERRY_ERASE_INCOMPLETE' }
 
-/** A node, and a device on which each start closes the client before. `before` starts a client of `release`. */
+/** A node, and a device on which each start closes the client before. */
 async function scene(release: string) {
   const tokenFile = await tokenFileOf({ ada: [{ verbs: ['read', 'write'] }] })
   const node = await runningNode({ tokenFile })
@@ -19,33 +19,37 @@ async function scene(release: string) {
   const engines = new Map<string, MemoryEngine>()
   const storage = async (name: string) =>
     engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
-  let client: current.Client | undefined
+  let client: Client | undefined
   onTestFinished(async () => void (await client?.close()))
-  const starter =
-    ({ connect }: typeof current) =>
-    async (url: string | string[], token: string | ((node: string) => string)) => {
-      await client?.close()
-      const options = { WebSocket, offline: 'van', storage, keep: ['sales/*'], token }
-      const { sync } = (client = connect(url, options))
-      await expect.poll(() => sync.state.ready).toBe(true)
-      return client
-    }
-  const before = starter(release === '0.3.0' ? await releasedClient('26987e77') : current)
-  return { node, before, start: starter(current) }
+  const start = async (url: string | string[], token: string | ((node: string) => string)) => {
+    await client?.close()
+    const options = { WebSocket, offline: 'van', storage, keep: ['sales/*'], token }
+    const { sync } = (client = connect(url, options))
+    await expect.poll(() => sync.state.ready).toBe(true)
+    return client
+  }
+  /** Plays the device's past, or loads what a client of 0.3.0 has left after the same steps. */
+  const before = (name: string, play: () => Promise<unknown>) =>
+    release === '0.3.0' ? loadFrozen('26987e77', name, storage) : play()
+  return { node, before, start }
 }
 
 describe.each(['0.3.0', 'this version'])('on a device that was used with %s', (release) => {
   test('erase() without a token erases a user who has signed out', async () => {
     const { node, before, start } = await scene(release)
-    await (await before(node.url, ADA)).sync.caughtUp()
-    await before(NOWHERE, '')
+    await before('signed out', async () => {
+      await (await start(node.url, ADA)).sync.caughtUp()
+      await start(NOWHERE, '')
+    })
     await (await start(NOWHERE, '')).erase()
     await expect((await start(NOWHERE, ADA)).get('sales/1')).rejects.toMatchObject(OFFLINE)
   })
 
   test('erase() without a token keeps the writes of a user who never connected, and says so each time', async () => {
     const { before, start } = await scene(release)
-    await (await before(NOWHERE, ADA)).set('sales/2', 'unsent')
+    await before('never connected', async () =>
+      (await start(NOWHERE, ADA)).set('sales/2', 'unsent'),
+    )
     for (const unsent of [false, true])
       await expect((await start(NOWHERE, '')).erase({ unsent })).rejects.toMatchObject(INCOMPLETE)
     expect(await (await start(NOWHERE, ADA)).get('sales/2')).toMatchObject({ data: 'unsent' })
@@ -58,8 +62,10 @@ describe.each(['0.3.0', 'this version'])('on a device that was used with %s', (r
       const online = [NOWHERE, node.url]
       const offline = [NOWHERE, `http://${NOWHERE}/second`]
       const token = (address: string) => (address === NOWHERE ? '' : ADA)
-      await (await before(online, token)).sync.caughtUp()
-      await (await before(offline, token)).set('sales/2', 'unsent')
+      await before('empty first token', async () => {
+        await (await start(online, token)).sync.caughtUp()
+        await (await start(offline, token)).set('sales/2', 'unsent')
+      })
       if (restarts) expect(await (await start(offline, token)).list('sales/*')).toHaveLength(2)
       await expect((await start(offline, () => '')).list('sales/*')).rejects.toMatchObject(OFFLINE)
       await (await start(online, token)).sync.caughtUp()
@@ -71,7 +77,9 @@ describe.each(['0.3.0', 'this version'])('on a device that was used with %s', (r
     const { node, before, start } = await scene(release)
     const tokens = new Map([[node.url, ADA]])
     const token = (address: string) => tokens.get(address)!
-    await (await before([NOWHERE, node.url], token)).sync.caughtUp()
+    await before('no first token', async () =>
+      (await start([NOWHERE, node.url], token)).sync.caughtUp(),
+    )
     tokens.clear()
     const guest = await start([NOWHERE, `http://${NOWHERE}/second`], token)
     await expect(guest.list('sales/*')).rejects.toMatchObject(OFFLINE)

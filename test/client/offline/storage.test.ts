@@ -15,6 +15,7 @@ import type { OutboxStore } from '../../../src/client/offline/outbox/outbox-stor
 import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
 import { CALL_MARK } from '../../../src/core/action.ts'
+import { HELLO } from '../greeting.ts'
 
 const error = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
@@ -116,30 +117,24 @@ describe('the storage', () => {
     },
   )
 
-  test('merges the receipts of a path, and erases them together with its client id', async () => {
+  test('has a new client id after an erase', async () => {
     const storage = await storageWith()
     const { client } = await recordOf(storage)
-    const add = [{ ...set('a', 1n), kind: 'add' } as const]
-    for (const members of [{ x: 1 }, { y: 2 }])
-      await storage.settle({ ...landed(), receipts: [{ client, path: 'a', members }] })
-    expect(await storage.receipts(add, client)).toMatchObject([{ members: { x: 1, y: 2 } }])
-    expect(await storage.receipts([set('a', 1n)], client)).toEqual([])
     await storage.storage.erase()
     await storage.storage.open()
-    expect(await storage.receipts(add, client)).toEqual([])
     expect((await recordOf(storage)).client).not.toBe(client)
   })
 
-  test('takes over waiting and refused writes with their receipts, but no delivered ones', async () => {
+  test('takes over waiting and refused writes, but no delivered ones', async () => {
     const add = { ...set('c', 9n), kind: 'add' } as const
     const [from, into] = [await storageWith(set('a', 1n), set('b', 2n), add), await storageWith()]
     const { client } = await recordOf(from)
-    await from.settle({ ...landed(set('a', 1n)), receipts: [{ client, path: 'c', members: {} }] })
+    await from.settle(landed(set('a', 1n)))
     await from.settle(refused(set('b', 2n)))
     expect(await move(from, into)).toBe(2)
     const { writes } = await into.outgoing()
     expect(writes).toMatchObject([{ path: 'b' }, { path: 'c', client, outbox: client }])
-    expect([await recordOf(into), await into.receipts(writes)]).toMatchObject([{ mark: 9n }, [{}]])
+    expect(await recordOf(into)).toMatchObject({ mark: 9n })
     expect(await from.outgoing()).toMatchObject({ writes: [], refused: [] })
     expect((await recordOf(from)).client).not.toBe(client)
   })
@@ -289,12 +284,7 @@ describe('tabs', () => {
       await turnEnd()
       return [other.writes.length, other.refused.length]
     }
-    const hello = {
-      node: 'n',
-      epoch: 'e',
-      maxClockDriftMs: 60_000,
-      time: BigInt(Date.now()) * 1_000_000n,
-    }
+    const hello = { ...HELLO, time: BigInt(Date.now()) * 1_000_000n }
     expect(await seenAfter(one.write([{ op: 'set', path: 'a', data: 1 }]))).toEqual([1, 0])
     expect(await seenAfter(one.opened(hello))).toEqual([0, 1])
     one.lost()

@@ -1,7 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { find } from '../../../src/cli/data/find.ts'
+import { expect, test } from 'vitest'
 import { connected } from '../../client/connected.ts'
-import { FIRST_RELEASES, releasedBuild } from '../../released/builds.ts'
 import { type Article, names, shop } from './shop.ts'
 
 const LOW = { where: { stock: { lt: 5 } }, orderBy: 'stock' } as const
@@ -40,24 +38,3 @@ test('a watch of the newest entries follows, beside one of the whole list', asyn
   await expect.poll(() => seen).toEqual(['pot sencha', 'cup pot', 'cup sencha'])
   await expect.poll(() => names(whole.value)).toBe('cup sencha mocha assam')
 })
-
-test.each(FIRST_RELEASES)(
-  'release %s gives client and command an error, not the whole list',
-  async (release) => {
-    const released = await releasedBuild(release)
-    const node = await released.createServer({ port: 0, memory: true })
-    onTestFinished(() => node.close())
-    await node.listen()
-    await node.state.set('articles/pot', {})
-    const client = connected(node.url)
-    const code = 'SKERRY_FIND_UNSUPPORTED'
-    const watch = client.watch('articles/*', { limit: 1 })
-    await expect(client.list('articles/*', LOW)).rejects.toMatchObject({ code })
-    await expect(client.count('articles/*')).rejects.toMatchObject({ code })
-    await expect.poll(() => [watch.failure?.code, watch.value]).toEqual([code, undefined])
-    expect(names(await client.list('articles/*', {}))).toBe('pot')
-    await expect(find('articles/*', { url: node.url, where: ['a:1'] }, {})).rejects.toMatchObject({
-      code,
-    })
-  },
-)

@@ -1,8 +1,7 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Server, StateEntry } from '../../../src/index.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected, untilOnline } from '../../client/connected.ts'
-import { releasedBuild, RELEASES } from '../../released/builds.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { type Article, names, shop } from './shop.ts'
 
@@ -178,36 +177,3 @@ test('a delete by where needs the permissions to read and to delete', async () =
     expect(await caller.tell('batch', '', batch)).toContain('SKERRY_FORBIDDEN')
   }
 })
-
-const WITHOUT_NARROWING = RELEASES.slice(0, RELEASES.indexOf('d35538e8'))
-
-test.each(WITHOUT_NARROWING)(
-  'a node of %s ignores no narrowing of a client or command',
-  async (release) => {
-    const node = await (await releasedBuild(release)).createServer({ port: 0, memory: true })
-    onTestFinished(() => node.close())
-    await node.listen()
-    await node.state.set('articles/sencha', { stock: 12 })
-    const client = connected(node.url)
-    await untilOnline(client)
-    await expect(client.delete(GLOB, { where })).rejects.toThrow(/where|upgrade it/)
-    for (const options of [
-      { orderBy: '$updated' },
-      { where: { '"a.b"': 1 } },
-      { where: { stock: { ne: 1 } } },
-    ])
-      await expect(client.list(GLOB, options)).rejects.toMatchObject({
-        code: 'SKERRY_FIND_UNSUPPORTED',
-      })
-    for (const line of [
-      'delete --where stock<5',
-      'list --where stock<>1',
-      'count --where tags:has:a',
-      'list --order-by a --collate de',
-    ])
-      expect((await run([...line.split(' '), GLOB, '--url', node.url])).stderr, line).toContain(
-        'SKERRY_FIND_UNSUPPORTED',
-      )
-    expect(await left(node)).toBe('sencha')
-  },
-)

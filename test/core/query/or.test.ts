@@ -1,7 +1,6 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { type Article, names, shop } from './shop.ts'
 
 const SCARCE_OR_POT = { $or: [{ stock: { lt: 5 } }, { barcode: { in: ['5', '4006'] } }] }
@@ -73,15 +72,4 @@ test('without a list, $or is a field of the data', async () => {
   const { state } = await shop()
   await state.set('articles/odd', { $or: 1 })
   expect(names(await state.list('articles/*', { where: { $or: 1 } }))).toBe('odd')
-})
-
-test('a node of 0.3.0 refuses $or, and the client says why', async () => {
-  const node = await (await releasedBuild('26987e77')).createServer({ port: 0, memory: true })
-  onTestFinished(() => node.close())
-  await node.listen()
-  for (const where of [SCARCE_OR_POT, { $or: [{ stock: 1 }] }]) {
-    await expect(connected(node.url).list('articles/*', { where })).rejects.toMatchObject({
-      code: 'SKERRY_FIND_UNSUPPORTED',
-    })
-  }
 })

@@ -138,24 +138,6 @@ test('the dashboard ranks its results, ignores accents, and allows a typo after 
   })
 })
 
-test.for(['af1b43ed', '26987e77', 'f2f22282'] as const)(
-  'a search at a node of %s fails',
-  async (commit) => {
-    const { createServer } = await releasedBuild(commit)
-    const { url, state } = await listening(createServer({ memory: true, port: 0 }))
-    await state.set('a/1', { name: 'Coffee' })
-    const unsupported = { code: 'SKERRY_FIND_UNSUPPORTED' }
-    for (const client of [connected(url), connected(url, { offline: true })]) {
-      await expect(client.list('a/*', { search })).rejects.toMatchObject(unsupported)
-      await expect(client.count('a/*', { search })).rejects.toMatchObject(unsupported)
-      const watch = client.watch('a/*', { search })
-      await expect.poll(() => watch.failure).toMatchObject(unsupported)
-    }
-    const { stdout, stderr } = await run(['list', 'a/*', '--url', url, ...FLAGS])
-    expect([stdout, stderr]).toEqual(['', expect.stringContaining('too old')])
-  },
-)
-
 test('the dashboard finds a word without its punctuation, but joins no name with its value', async () => {
   const { url, state } = await runningNode()
   await state.set('a/1', { name: 'Wi-Fi router' })
@@ -198,12 +180,13 @@ test('text indexes of a node and a device give the hints of a scan, and the exac
 
 test.for([
   ['0.5.0', 'this release', 'plain inside', 'short exact'],
-  ['this release', '0.5.0', 'plain inside', 'exact short'],
+  ['0.8.0', 'this release', 'plain hyphen', 'exact short'],
+  ['this release', '0.8.0', 'plain hyphen', 'exact short'],
   ['this release', 'this release', 'plain hyphen', 'exact short'],
 ])('a device of %s gets full pages from a node of %s', async ([ofDevice, ofNode, wifi, part]) => {
   const options = { memory: true, port: 0, textIndex: { 'a/*': ['name'] } }
-  const { createServer } = await releasedBuild('5e9ff9c4')
-  const { url, state } = await (ofNode === '0.5.0'
+  const { createServer } = await releasedBuild('abd2df5e')
+  const { url, state } = await (ofNode === '0.8.0'
     ? listening(createServer(options))
     : runningNode(options))
   const articles = {
@@ -214,7 +197,8 @@ test.for([
     exact: 'Hinge 40-12',
   }
   for (const [id, name] of Object.entries(articles)) await state.set(`a/${id}`, { name })
-  const library = ofDevice === '0.5.0' ? await releasedClient('5e9ff9c4') : { connect }
+  const commit = ofDevice === '0.5.0' ? '5e9ff9c4' : 'abd2df5e'
+  const library = ofDevice === 'this release' ? { connect } : await releasedClient(commit)
   const device = library.connect(url, { offline: true, directory: scratchDir(), WebSocket })
   onTestFinished(async () => void (await device.close()))
   for (const [text, expected] of Object.entries({ wifi, '40-12': part })) {

@@ -19,7 +19,6 @@ import { freePort } from '../../support/free-port.ts'
 import { runningNode } from '../../server/running.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
-import { releasedBuild } from '../../released/builds.ts'
 
 async function countries(url: string, count: number): Promise<void> {
   const lines = Array.from({ length: count }, (_, n) => {
@@ -207,22 +206,6 @@ test('an import goes to an address at which several nodes answer in turn', async
   const entries = lists.flatMap((list) => JSON.parse(list) as { path: string }[])
   const paths = entries.map(({ path }) => path)
   expect(new Set(paths).size).toBe(6500)
-})
-
-test('release 0.1.0, which knows no order of requests, gets one after the other', async () => {
-  const released = await releasedBuild()
-  const [from, old] = [await runningNode(), await released.createServer({ port: 0, memory: true })]
-  onTestFinished(() => old.close())
-  await old.listen()
-  await countries(from.url, 4500)
-  const all = join(scratchDir(), 'all.ndjson')
-  await run(['export', all, '--url', from.url])
-  const lines = readFileSync(all, 'utf8').trimEnd().split('\n')
-  lines[2500] = '{}'
-  writeFileSync(all, lines.join('\n'))
-  const { stderr } = await run(['import', all, '--url', old.url])
-  expect(stderr).toMatch(/^SKERRY_IMPORT_INVALID: lines 2001 to 4000 of /)
-  expect(await old.state.list('countries/*')).toHaveLength(2000)
 })
 
 test('an export into a pipe or device is written there, and takes nothing away', async () => {

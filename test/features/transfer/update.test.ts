@@ -117,7 +117,7 @@ test('a field that a read filter hides is protected, but only an admin gets its 
   const clerk = ['--token', 'clerk-0123456789abcdef']
   for (const flags of [['--update'], []])
     expect((await run(command(table, ...flags, '--dry-run', ...clerk))).stderr).toContain(
-      "under a read filter the permission 'admin'",
+      "under a read filter, the check needs the permission 'admin'",
     )
   const warning = 'fields that a read filter hides'
   expect((await run(command(table, '--dry-run', ...admin))).stderr).not.toContain(warning)

@@ -7,7 +7,6 @@ import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected, untilOnline } from '../../client/connected.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { ask, brief, type Change, HOUR_MS, waits } from './scene.ts'
@@ -132,15 +131,6 @@ test('client.follow asks for a new token when its own has expired', async () => 
   // Move the wall clock alone, so that no timer ends the socket.
   aheadNs = BigInt(2 * HOUR_MS) * NS_PER_MS
   expect(await all(client.follow('a/*', { once: true }))).toEqual([])
-})
-
-test('client.follow and skerry follow say that an older node has no feed', async () => {
-  const old = await (await releasedBuild('d35538e8')).createServer({ port: 0, memory: true })
-  onTestFinished(() => old.close())
-  await old.listen()
-  const code = 'SKERRY_FEED_UNSUPPORTED'
-  await expect(connected(old.url).follow('a/*').next()).rejects.toMatchObject({ code })
-  expect((await run(['follow', 'a/*', '--url', old.url])).stderr).toContain(code)
 })
 
 test("client.follow asks again after a proxy's error, but not after the node's own", async () => {

@@ -262,7 +262,7 @@ function missingChecksumsIn(records: readonly PathRecord[], compared: Compared):
   if (!records.some(({ exported }) => exported)) return []
   if (!records.some(hasChecksums)) return [`${risk}; a table from export --times protects them`]
   return [...compared.values()].some(({ checksum }) => checksum === undefined)
-    ? [`${risk}; the check needs a node on 0.4.0, and under a read filter the permission 'admin'`]
+    ? [`${risk}; under a read filter, the check needs the permission 'admin'`]
     : []
 }
 

@@ -62,6 +62,7 @@ export async function importRecords(
     const why = 'no record has an id by which to find its entry; name the column by --id'
     throw skerryError('OPTION_INVALID', '--update', true, why)
   }
+  if (!options.dryRun) await remote.assertRecent()
   const effects = await effectsOf(records, file, options, remote)
   const { writes, sentences, fields, takesAway } = effects
   const unchecked = await validate(writes, file, options, remote)
@@ -108,18 +109,12 @@ async function effectsOf(
     compared = await compare(records, remote)
   } catch (error) {
     if (!(error instanceof SkerryError)) throw error
-    // A node of an earlier release treats the route as a data path.
-    const isOld = error.code.startsWith('SKERRY_PATH_')
-    if (update)
-      throw isOld
-        ? skerryError('OPTION_INVALID', '--update', true, 'the node is too old for it')
-        : error
+    if (update) throw error
     // A token may write without the permission to read, and a dry run needs no node.
-    const why = isOld ? 'the node is too old to tell' : error.message
     return {
       writes: records,
       fields: [],
-      sentences: [`it is not known what the import replaces: ${why}`],
+      sentences: [`it is not known what the import replaces: ${error.message}`],
       takesAway: true,
     }
   }
@@ -147,12 +142,6 @@ async function effectsOf(
     if (update && compared.size === 0 && hasFields)
       notes.push(`no id is that of an entry of ${into}; --id names another column`)
   }
-  if (
-    [...compared.values()].some(({ changed }) => changed.some(({ was, before }) => was && !before))
-  )
-    notes.push(
-      'the node is too old to tell whether a spreadsheet has damaged a value, or a field was written since an export',
-    )
   const stocktake = parts.length > 1 ? namesIn(parts, fieldsIn([...records, ...given])) : parts
   for (const name of stocktake)
     await assertNotNested(name, records, compared, entryPages(into, remote))
@@ -204,9 +193,8 @@ async function validate(
     return []
   } catch (error) {
     if (!(error instanceof SkerryError) || error instanceof Refusal) throw error
-    // A node of an earlier release treats the route as a data path, and a dry run needs no node.
-    const why = error.code.startsWith('SKERRY_PATH_') ? 'the node is too old' : error.message
-    return [`schemas and unique fields are not checked: ${why}`]
+    // A dry run needs no node.
+    return [`schemas and unique fields are not checked: ${error.message}`]
   } finally {
     progress.end()
   }

@@ -47,11 +47,6 @@ export class ImportRequests {
     this.#target = target
   }
 
-  /** Sends an empty request, to learn whether the node honours `skipDeleted`. Older ones ignore it. */
-  async skipsDeleted(): Promise<boolean> {
-    return (await this.#ask(new Uint8Array())).leftOut !== undefined
-  }
-
   /** Uploads batches to the node in order, and yields each batch once stored. Stops at the first refused batch. */
   async *merge(batches: AsyncIterable<Batch>, file: string): AsyncGenerator<Batch & Merged> {
     try {

@@ -1,4 +1,4 @@
-import { failedItemIn, withoutBatchPrefix } from '../../../core/error-reasons.ts'
+import { withoutBatchPrefix } from '../../../core/error-reasons.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import type { Validation } from '../../../features/transfer/comparison.ts'
@@ -38,7 +38,7 @@ export class Validator {
         throw skerryError('ANSWER_INVALID', 'it does not check each record')
       } catch (error) {
         if (!(error instanceof SkerryError)) throw error
-        const write = rest[failedItemIn(error) ?? -1]
+        const write = rest[(error as { item?: number }).item ?? -1]
         if (write === undefined || error.code.endsWith('_TOO_HEAVY')) throw error
         if (error.code !== 'SKERRY_VALUE_TAKEN' || !this.#hasFreedValue(write))
           throw new Refusal(error, this.#file, write.line, withoutBatchPrefix(error.message))

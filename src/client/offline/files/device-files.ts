@@ -314,8 +314,8 @@ export class DeviceFiles implements LocalFiles {
   }
 
   opened({ rights, conditional }: Hello): void {
-    this.#writable = rights?.write ?? ['**']
-    this.#readable = rights?.read.filter((glob) => !conditional?.includes(glob)) ?? ['**']
+    this.#writable = rights.write
+    this.#readable = rights.read.filter((glob) => !conditional?.includes(glob))
     if (this.#transport) return
     const transport: FileTransport = new FileTransport(this.#host.platform, () => {
       if (this.#transport !== transport) throw clientError('CONNECTION_LOST')

@@ -29,7 +29,6 @@ export interface Delivery {
 export function* deliveriesOf(
   { client: own, writes, refused }: Outgoing,
   principal?: string,
-  causal?: boolean,
 ): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
   const previous = new Map<string, bigint>()
@@ -53,9 +52,9 @@ export function* deliveriesOf(
       else if (kind === 'delete') setPaths.delete(path)
     }
     if (held.has(write)) continue
-    let text = writeJson(write, { outbox, after }, ifExists, causal)
+    let text = writeJson(write, { outbox, after }, ifExists)
     if (write.base && text.length > MAX_CHARACTERS_WITH_BASE)
-      text = writeJson(withoutBase(write), { outbox, after }, ifExists, causal)
+      text = writeJson(withoutBase(write), { outbox, after }, ifExists)
     const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]

@@ -10,7 +10,6 @@ import {
   keyOf,
   type OutboxRow,
   outboxRowOf,
-  type Receipt,
   REPORT_KEY,
   type Tables,
   withoutRowFields,
@@ -20,7 +19,6 @@ import type { Storage } from '../storage/storage.ts'
 import { ConflictStore } from './conflict-store.ts'
 import { deletesIn, noteDeletion } from './folding.ts'
 import { dependentsOf, isCall, isFinal, isShared } from './guesses.ts'
-import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
 import { claimsOfQueued, type IsKnown, noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
 import { unloadRowsIn } from './unload-writes.ts'
@@ -40,7 +38,6 @@ export interface Outgoing {
 }
 
 interface StoredSettlement extends Settlement {
-  readonly receipts?: readonly Receipt[]
   /** True to wait for the disk, and so to learn if it is full. */
   readonly mustSync?: boolean
   /** True if another delivery follows at once. {@link OutboxStore.markAcknowledged} must be called if it does not. */
@@ -159,8 +156,8 @@ export class OutboxStore {
   /** Removes answered writes from the outbox. This must work on a full device too, or space could never be freed. */
   async settle(settlement: StoredSettlement): Promise<void> {
     const { storage } = this
-    const { written, refused, overruled, receipts = [], mustSync = false } = settlement
-    const isPlain = !mustSync && refused.length + overruled.length + receipts.length === 0
+    const { written, refused, overruled, mustSync = false } = settlement
+    const isPlain = !mustSync && refused.length + overruled.length === 0
     // No save of the entries deletes the row of a call, whose guess is not what was written.
     const hasCall = settlement.settled.some(isCall)
     const marks = hasCall || !(settlement.isBacklog && isPlain && !settlement.folded)
@@ -245,16 +242,6 @@ export class OutboxStore {
       }
       return found.length
     })
-  }
-
-  /**
-   * Reads the receipts for the additions among these writes.
-   * @param client the client id for writes that carry none
-   */
-  async receipts(writes: readonly PendingWrite[], client?: string): Promise<Receipt[]> {
-    const keys = receiptKeys(writes, client)
-    if (keys.length === 0) return []
-    return this.storage.read(['record'], (tables) => readReceipts(tables, keys))
   }
 
   /** Resolves to the chosen writes that are not dismissed, because they are being retried automatically. */
@@ -344,11 +331,10 @@ async function apply(
   settlement: StoredSettlement,
   landed: Pick<OutboxRow, 'landed' | 'position'> = { landed: true },
 ): Promise<void> {
-  const { settled, written, refused, overruled, receipts = [] } = settlement
+  const { settled, written, refused, overruled } = settlement
   const stored = await Promise.all(
     refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
   )
-  await saveReceipts(tables, receipts)
   const folded = new Set(settlement.folded?.map(({ stamp }) => stamp))
   const deletes = deletesIn(settlement)
   for (const row of folded.size + deletes.length > 0 ? await tables.refused.all() : []) {

@@ -201,7 +201,7 @@ export class Outbox {
     this.#outcomes.dropUnclaimed()
     this.#hasIdFailed = false
     this.inherited = undefined
-    this.#readable = hello.rights?.read
+    this.#readable = hello.rights.read
     const offset = this.#timestamps.syncWith(hello)
     try {
       // Permissions and rules may have changed, so retry refused writes now.
@@ -528,6 +528,7 @@ function isRetryable(refused: RefusedWrite): boolean {
   const { status, code } = refused.error
   if (refused.held || isShared(refused)) return false
   if (isCall(refused.write)) return !isFinal(refused)
+  // A storage may hold batches that an earlier client has refused with SKERRY_BATCH_UNSUPPORTED, at a node without them.
   return (
     status === 403 ||
     /^SKERRY_(ACTION_FAILED|FILTER_REFUSED|SCHEMA_VIOLATED|BATCH_UNSUPPORTED|STAMP_PASSED|NOT_FOUND)$/.test(

@@ -1,13 +1,12 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { renamedClient } from '../../../core/write-base.ts'
-import { ClientError, clientError } from '../../error.ts'
+import { ClientError } from '../../error.ts'
 import { assertSendable, type PendingWrite } from '../../writes.ts'
 import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
-import { creationJson, deliver, type DeliveryAnswer } from '../node-requests.ts'
+import { creationJson, deliver, type WriteResult } from '../node-requests.ts'
 import { partsOf } from '../parts.ts'
-import type { Receipt } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
 import { foldsOf, isFoldable, withFold } from './folding.ts'
@@ -152,13 +151,6 @@ export class Sender {
       // One read serves many deliveries: writes made meanwhile, by any page, have later timestamps.
       const { store, outgoing } = await this.#nextQueue()
       if (outgoing.writes.length === 0 || this.#hello === undefined) return
-      // An older node would refuse a whole message with a batch or an addition, and so block all other writes.
-      const unsupported = this.#hello.batches ? [] : outgoing.writes.filter(needsBatches)
-      if (unsupported.length > 0) {
-        const results = unsupported.map(() => ({ error: clientError('BATCH_UNSUPPORTED') }))
-        await this.#settle(store, unsupported, { results, receipts: [] }, { mustSync })
-        continue
-      }
       // These were made while a failed call waited for its next try. A refusal has taken its guess away.
       const blocked = dependentsOf(
         outgoing.refused.filter((each) => !isFinal(each)),
@@ -169,12 +161,12 @@ export class Sender {
         await this.#settle(
           store,
           blocked.map(({ write }) => write),
-          { results, receipts: [] },
+          results,
           { mustSync: true },
         )
         continue
       }
-      for (const delivery of deliveriesOf(outgoing, this.#hello.principal, this.#hello.causal)) {
+      for (const delivery of deliveriesOf(outgoing, this.#hello.principal)) {
         const { client, writes } = delivery
         // A full disk undoes settlements without an error, unless they wait for the sync.
         const id = `${store === this.#store} ${client} ${writes[0]!.stamp}`
@@ -185,14 +177,13 @@ export class Sender {
           sent.clear()
         }
         sent.add(id)
-        const receipts = await store.receipts(writes, client)
         // A new measurement of the node's time may have changed the writes. It wakes this sender again.
         if (this.#hello !== hello) return
         const isBacklog = store === this.#store && writes.at(-1) !== outgoing.writes.at(-1)
-        const answer = await this.#send(delivery, receipts)
-        await this.#settle(store, writes, answer, { mustSync, isBacklog })
+        const results = await this.#send(delivery)
+        await this.#settle(store, writes, results, { mustSync, isBacklog })
         // The writes that build on that call are no longer pending.
-        if (writes.some((write, at) => isCall(write) && answer.results[at]?.error)) break
+        if (writes.some((write, at) => isCall(write) && results[at]?.error)) break
       }
     }
   }
@@ -210,14 +201,14 @@ export class Sender {
     return oldestOf([{ store, outgoing }, ...unmoved])
   }
 
-  async #send({ client, texts }: Delivery, receipts: readonly Receipt[]): Promise<DeliveryAnswer> {
+  async #send({ client, texts }: Delivery): Promise<WriteResult[]> {
     try {
       // Earlier releases may have stored an oversized write. Refuse it here, since a node would only disconnect.
       assertSendable(texts[0]!)
     } catch (error) {
-      return { results: [{ error: error as ClientError }], receipts: [] }
+      return [{ error: error as ClientError }]
     }
-    return deliver(this.#host, client, texts, receipts)
+    return deliver(this.#host, client, texts)
   }
 
   /** Sends refused creations again with their patches. Nothing is stored before, so a lost answer loses no original. */
@@ -231,7 +222,7 @@ export class Sender {
       const { client: refusedAs = stored.client, outbox = stored.client } = creation
       const client = renamedClient(refusedAs, this.#host.platform.randomHex(32))
       const texts = [creationJson(creation, outbox)]
-      const { results } = await this.#send({ client, writes: [creation], texts }, [])
+      const results = await this.#send({ client, writes: [creation], texts })
       settlement = withFold(settlement, fold, results[0])
     }
     return settlement
@@ -240,7 +231,7 @@ export class Sender {
   async #settle(
     store: OutboxStore,
     writes: readonly PendingWrite[],
-    { results, receipts }: DeliveryAnswer,
+    results: readonly WriteResult[],
     how: { mustSync: boolean; isBacklog?: boolean },
   ): Promise<void> {
     const { outcomes, transient, ...answered } = settlementOf(writes, results)
@@ -257,9 +248,9 @@ export class Sender {
       await this.#store.conflicts
         .add(conflicts)
         .catch((error: unknown) => this.#host.status.change({ lastError: storageError(error) }))
-    const mayFold = this.#hello?.creates && answered.refused.some(isFoldable)
+    const mayFold = this.isOnline && answered.refused.some(isFoldable)
     const settlement = mayFold ? await this.#fold(store, answered) : answered
-    await store.settle({ ...settlement, receipts, ...how })
+    await store.settle({ ...settlement, ...how })
     if (settlement.settled.length > 0) this.#failures = 0
     if (isOwn) await this.#host.onSettled(settlement, conflicts.length > 0)
     else this.#host.onSettledInPlace(settlement)
@@ -276,8 +267,4 @@ function oldestOf(queues: readonly Queue[]): Queue {
   if (second === undefined) return first
   const writes = first.outgoing.writes.filter(({ stamp }) => stamp <= startOf(second))
   return { ...first, outgoing: { ...first.outgoing, writes } }
-}
-
-function needsBatches({ kind }: PendingWrite): boolean {
-  return kind === 'batch' || kind === 'add'
 }

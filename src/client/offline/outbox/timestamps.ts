@@ -11,7 +11,6 @@ export type InheritedClock = Pick<ClientRecord, 'mark' | 'offset'>
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Timestamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
-  #takesNewNames = false
   #highestTimestampRead = 0n
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
@@ -29,8 +28,7 @@ export class Timestamps {
   }
 
   /** Records the server's time from the handshake. Returns that time minus the device's time, in nanoseconds. */
-  syncWith({ node, time, maxClockDriftMs, renames }: Hello): bigint {
-    this.#takesNewNames = renames === true
+  syncWith({ node, time, maxClockDriftMs }: Hello): bigint {
     // A timestamp from a fast clock would hide all timestamps that are read from now on.
     if (Number(this.#highestTimestampRead - time) > maxClockDriftMs * 1e6)
       this.#highestTimestampRead = 0n
@@ -54,8 +52,7 @@ export class Timestamps {
    * records how far it moved.
    *
    * Such a node also treats all lower timestamps of this client id as duplicates. So the client continues under a new
-   * id, if the node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time
-   * has come.
+   * id.
    */
   corrected(
     before: ClientRecord,
@@ -63,26 +60,17 @@ export class Timestamps {
     offset: bigint,
   ): [ClientRecord, readonly PendingWrite[]] {
     const record = { ...before, offset }
-    if (this.#takesNewNames && offset > this.#maxDriftMs * 1e6) record.fastNode = this.#node
+    if (offset > this.#maxDriftMs * 1e6) record.fastNode = this.#node
     else delete record.fastNode
     const writes = this.withStep(queued, before.offset, offset)
     const judge = this.#clock({ ...record, mark: 0n })
     const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
-    const last = valid.at(-1)?.stamp ?? 0n
-    const next = this.#takesNewNames
-      ? {
-          ...record,
-          client: renamedClient(record.client, this.#platform.randomHex(32)),
-          delivered: 0n,
-        }
-      : record
-    const mark = last > next.delivered ? last : next.delivered
-    const clock = this.#clock({ ...record, mark })
+    const renamed = renamedClient(record.client, this.#platform.randomHex(32))
+    const clock = this.#clock({ ...record, mark: valid.at(-1)?.stamp ?? 0n })
     clock.observe(record.delivered)
     clock.observe(record.mark)
-    // At an older node, only a current timestamp beats the versions that its fast clock has dated.
-    const gained = this.#takesNewNames ? gainBetween(before, record, this.#node) : 0n
+    const gained = gainBetween(before, record, this.#node)
     const timestamped = writes.slice(valid.length).map((write): PendingWrite => {
       const [made, now] = [write.stamp - gained, clock.time()]
       // The first part of a batch gets that time, and the others the timestamps after it.
@@ -91,14 +79,13 @@ export class Timestamps {
       const stamp = clock.mark
       return { ...write, stamp, setBack: (write.setBack ?? 0n) + write.stamp - stamp }
     })
-    if (next === record) return [{ ...record, mark: clock.mark }, [...valid, ...timestamped]]
     // Each write keeps the name of its outbox, by which nodes know whether they have it.
     const { client } = record
     const named = [
       ...valid.map((write) => ({ client, outbox: client, ...write })),
-      ...timestamped.map((write) => ({ outbox: client, ...write, client: next.client })),
+      ...timestamped.map((write) => ({ outbox: client, ...write, client: renamed })),
     ]
-    return [{ ...next, mark: clock.mark }, named]
+    return [{ ...record, client: renamed, delivered: 0n, mark: clock.mark }, named]
   }
 
   /** Notes a change of the offset in the waiting writes. They keep their timestamps, by which nodes know a repeat. */
@@ -145,12 +132,12 @@ function leadOf({ offset }: ClientRecord): bigint {
 /**
  * Returns a copy of a node's greeting whose `time` is a getter for the node's estimated current time. Sends one ping to
  * correct the estimate for network latency.
- * @param ping asks the node for its time, which nodes of release 0.1.0 don't report
+ * @param ping asks the node for its time
  */
 export async function withLiveClock(
   platform: Platform,
   hello: Hello,
-  ping: () => Promise<bigint | undefined>,
+  ping: () => Promise<bigint>,
 ): Promise<Hello> {
   const asked = ticks(platform)
   // This estimate lags by the hello's latency.
@@ -158,7 +145,7 @@ export async function withLiveClock(
   try {
     const answer = await ping()
     const way = (ticks(platform) - asked) / 2n
-    origin = answer === undefined ? origin + way : answer - way - asked
+    origin = answer - way - asked
   } catch {
     // The connection is lost; the next one measures again.
   }

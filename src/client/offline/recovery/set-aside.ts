@@ -279,7 +279,7 @@ export class SetAside {
     if (!link?.isSyncing || link !== this.#link) return
     const { rights, recovers } = link.hello
     const isRevoked = ({ path, wasReadable }: SetAsideRow) =>
-      wasReadable && !areCovered([path], rights?.read ?? [EVERYTHING])
+      wasReadable && !areCovered([path], rights.read)
     // A node that takes offers decides this itself, so that it can report the loss.
     const released = recovers ? [] : all.filter(isRevoked)
     const options = { ticket, files: await this.#fileHashes() }
@@ -304,7 +304,7 @@ export class SetAside {
     requests.assertOpen()
     // An operator may have trusted the copies that a signed-in reader had set aside.
     const maySend = ({ path, wasReadable }: SetAsideRow) =>
-      (wasReadable && hello.principal) || areCovered([path], hello.rights?.write ?? [EVERYTHING])
+      (wasReadable && hello.principal) || areCovered([path], hello.rights.write)
     const referring = rows
       .filter((row) => filesIn(row.lost).length > 0 && maySend(row))
       .map(({ path, lost }) => ({ path, data: JSON.parse(lost!) as unknown }))

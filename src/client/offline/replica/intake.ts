@@ -53,7 +53,7 @@ interface News {
   /** Set for the versions of a watch, whose long numbers are rounded. Returns true if that matters. */
   readonly needsDigits?: ((version: Version) => boolean) | undefined
   /** Called once the table has the update, before any watch shows it. */
-  readonly taken?: (missing: readonly string[]) => void
+  readonly taken?: () => void
   /** True for a step in the comparison of a synced list, which watches may show together with later ones. */
   readonly isStep?: boolean
 }
@@ -140,7 +140,7 @@ export class Intake {
       taken: () => {
         const stored = last && this.#table.get(last.path)
         this.#table.cover(selector, rankOf(stored) === rankOf(last) ? stored : last)
-        taken?.(missing)
+        taken?.()
       },
     })
   }
@@ -183,7 +183,7 @@ export class Intake {
         )
       else if (table.get(path) === stored) this.#evictGone(stored, left)
     }
-    taken?.(missing)
+    taken?.()
     this.#host.changed(news.isStep)
   }
 

@@ -1,5 +1,4 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
-import { Copy } from '../../../core/copy.ts'
 import {
   type HashTree,
   MAX_QUESTIONS,
@@ -7,7 +6,6 @@ import {
   type Question,
 } from '../../../core/hash-tree.ts'
 import { keepRequest } from '../../../core/protocol/replica.ts'
-import { watchRequest } from '../../../core/protocol/requests.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import { type ClientError, errorIn } from '../../error.ts'
 import { deviceError } from '../device-error.ts'
@@ -16,7 +14,7 @@ import type { Intake } from './intake.ts'
 import type { KeptTrees } from './kept-trees.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
-import { unpacked, type Version, versionsOf } from './version.ts'
+import { unpacked, type Version } from './version.ts'
 import { compare } from '../node-requests.ts'
 
 const FIRST_RETRY_MS = 1000
@@ -51,8 +49,6 @@ export class KeptGlob {
   readonly #host: KeptHost
   /** The changes that wait to be applied. Undefined stands for a removed entry. */
   readonly #changes = new Map<string, Version | undefined>()
-  /** The list from a node of an earlier release, which can only send it whole. */
-  readonly #whole: Copy | undefined
   /** The callers of `refresh` whose comparison has not begun. */
   readonly #waiting: (() => void)[] = []
   #hasSnapshot = false
@@ -70,9 +66,6 @@ export class KeptGlob {
     this.#table = table
     this.#intake = intake
     this.#host = host
-    const { keeps, conditions } = intake.hello
-    const compares = selector.target === this.glob ? keeps : conditions
-    this.#whole = compares ? undefined : new Copy(this.glob)
     this.#stop = this.#subscribe()
   }
 
@@ -96,9 +89,7 @@ export class KeptGlob {
   }
 
   #subscribe(): () => void {
-    const { target } = this.#selector
-    const request = this.#whole ? watchRequest(target) : keepRequest(target)
-    return this.#host.follow(request, (fields) => {
+    return this.#host.follow(keepRequest(this.target), (fields) => {
       try {
         if (fields.has('error')) throw errorIn(fields.get('error')!)
         if (fields.has('ended')) this.#ended()
@@ -110,9 +101,8 @@ export class KeptGlob {
   }
 
   #receive(fields: ReadonlyMap<string, string>): void {
-    if (this.#whole || fields.get('snapshot') === 'true') {
-      if (this.#whole) this.#whole.take(fields)
-      else this.total = Number(fields.get('data'))
+    if (fields.get('snapshot') === 'true') {
+      this.total = Number(fields.get('data'))
       this.#changes.clear()
       this.#hasSnapshot = this.#isDue = true
     } else {
@@ -166,17 +156,8 @@ export class KeptGlob {
     const selector = this.#selector
     this.#isDue = false
     this.#isComparing = true
-    if (this.#whole) {
-      const versions = versionsOf(
-        this.#whole.held!.value,
-        this.#intake.hello.node,
-        this.#table.nowMs(),
-      )
-      this.loaded = versions.length
-      await this.#intake.takeAnswer(selector, versions, { taken: this.#release })
-    } else if (await this.#compare(selector)) {
-      await this.#takeChanges(() => this.#table.cover(selector))
-    } else return this.#retry()
+    if (!(await this.#compare(selector))) return this.#retry()
+    await this.#takeChanges(() => this.#table.cover(selector))
     this.total = this.loaded
     this.isLive = this.#hasSnapshot
     this.#isComparing = false
@@ -227,16 +208,12 @@ export class KeptGlob {
   #take(versions: Version[], missing: string[], goneSinceMs: number, then?: () => void) {
     const left = this.#selector.conditions.length > 0 ? this.#selector : undefined
     const taken = (): void => {
-      this.#release(missing)
+      if (left) this.#host.release(missing)
       then?.()
     }
     const list = { selector: this.#selector }
     const isStep = this.#isComparing
     return this.#intake.take({ versions, list, missing, goneSinceMs, left, taken, isStep })
-  }
-
-  readonly #release = (missing: readonly string[]): void => {
-    if (this.#selector.conditions.length > 0) this.#host.release(missing)
   }
 }
 

@@ -47,7 +47,7 @@ export class QuickStart {
 
   /** @param mayRemove false if entries that are now unreadable may first have to be set aside */
   greeted({ rights, conditional = [] }: Hello, mayRemove: boolean): void {
-    const isNarrower = rights !== undefined && !areCovered(this.snapshot.rights, rights.read)
+    const isNarrower = !areCovered(this.snapshot.rights, rights.read)
     if (isNarrower && mayRemove) this.permissions.push(rights.read)
     if (isNarrower || conditional.length > 0) this.end()
   }

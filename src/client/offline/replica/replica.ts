@@ -227,7 +227,7 @@ export class Replica {
     const changed = (isStep?: boolean) => this.#changed(isStep)
     const intake: Intake = new Intake(table, hello, { ...host, changed })
     this.#intake = intake
-    table.restrict(hello.rights?.read ?? [EVERYTHING])
+    table.restrict(hello.rights.read)
     this.#startSync = (list) => new KeptGlob(list, table, intake, host)
     this.#syncLists()
     // A comparison finds the hidden entries of a synced list.

@@ -46,7 +46,7 @@ const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED|STORAGE_DAMAGED)/
 const LAST_USER_SHOWN =
   "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
 
-/** Returns the name that a node has given to the scope's user. Nodes of release 0.1.0 give none. */
+/** Returns the name that a node has given to the scope's user. */
 function holderOf({ isGreeted, principal }: UserScope): string | undefined {
   return isGreeted ? principal : undefined
 }
@@ -234,7 +234,7 @@ export class Device implements Users {
     this.#latest?.disconnect()
   }
 
-  async switchTo(holder: string | undefined): Promise<void> {
+  async switchTo(holder: string): Promise<void> {
     await this.#switch(holder)
     await this.#latest?.loaded
     await this.#latest?.checked
@@ -250,7 +250,7 @@ export class Device implements Users {
   async fetch(target: string): Promise<Found<Entry>> {
     const askedAtMs = this.#host.platform.nowMs()
     const request = isGlob(target) ? readRequest('list', target) : checkRequest(target)
-    const json = await this.#host.read(request, target)
+    const json = await this.#host.read(request)
     if (this.#sync === undefined) throw clientError('CONNECTION_LOST')
     const { replica } = await this.#sync.ready()
     return replica.take(target, json, askedAtMs)

@@ -1,4 +1,3 @@
-import { EVERYTHING } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { checkRequest } from '../../../core/protocol/replica.ts'
 import type { Requester } from '../node-requests.ts'
@@ -22,7 +21,7 @@ export async function removeHiddenConflicts(
     const keys = new Set(reports.filter(({ path }) => hidden.includes(path)).map(({ key }) => key))
     if (keys.size > 0) await outbox.removeConflicts(({ key }) => keys.has(key))
   }
-  await remove(paths.filter((path) => !areCovered([path], rights?.read ?? [EVERYTHING])))
+  await remove(paths.filter((path) => !areCovered([path], rights.read)))
   const asked = paths.filter((path) => areCovered([path], conditional))
   const answers = await Promise.all(
     asked.map((path) => node.ask(checkRequest(path)).catch(asHidden)),

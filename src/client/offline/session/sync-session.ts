@@ -1,4 +1,3 @@
-import { failedItemIn } from '../../../core/error-reasons.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { MAX_REPORT_TEXT, type RefusalReport } from '../../../core/protocol/reports.ts'
 import { clientError } from '../../error.ts'
@@ -71,9 +70,7 @@ export class SyncSession {
     const hello = this.#hello
     if (!hello) return
     const requeued = session.connect(hello)
-    this.#requeued = hello.devices
-      ? Promise.all([requeued, this.#identify(session)]).then(() => undefined)
-      : requeued
+    this.#requeued = Promise.all([requeued, this.#identify(session)]).then(() => undefined)
   }
 
   async #identify(session: UserSession): Promise<void> {
@@ -144,7 +141,7 @@ function reportOf(refused: Outbox['refused'], deviceIds: readonly string[]): Ref
   const write = asCalled(oldest.write)
   const parts = partsOf(write)
   const { kind, path } =
-    parts[failedItemIn(error) ?? -1] ??
+    parts[error.item ?? -1] ??
     parts.find(({ path }) => error.message.includes(`'${path}'`)) ??
     write
   return {

@@ -10,7 +10,6 @@ import {
   WRITE_TABLES,
 } from '../outbox/outbox-store.ts'
 import { dependentsOf, isFinal, isShared } from '../outbox/guesses.ts'
-import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
 import { noteReferences, queuedClaims, withPaths } from '../outbox/references.ts'
 import { queueUnloadWrites } from '../outbox/unload-writes.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
@@ -20,7 +19,6 @@ import {
   keyOf,
   outboxRowOf,
   type QueuedWrite,
-  type Receipt,
   type RefusedRow,
   REPORT_KEY,
   type Tables,
@@ -63,7 +61,6 @@ export interface UnsentWork {
   readonly writes: readonly QueuedWrite[]
   /** The rows of the refused ones, as they were. */
   readonly refused: readonly RefusedRow[]
-  readonly receipts: readonly Receipt[]
   readonly files: readonly FileRow[]
   readonly claims: readonly ClaimRow[]
   /** The reports of refused writes pass to the taker, who replaces or withdraws them. */
@@ -117,13 +114,12 @@ export async function release(
   const writes = [...pending, ...refused.map(({ write, error }) => ({ ...write, refusal: error }))]
     .map(named)
     .sort(byTimestamp)
-  const receipts = await readReceipts(tables, receiptKeys(writes))
   const deviceIds = await deviceIdsIn(tables)
   const id = renamedClient(record.client, platform.randomHex(32))
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, offset: record.offset, writes, refused, receipts, files, claims, deviceIds }
+  return { id, offset: record.offset, writes, refused, files, claims, deviceIds }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
@@ -141,7 +137,6 @@ export async function adopt(
   const writes = takeover.withStep?.(work.writes, work.offset, record.offset) ?? work.writes
   const fresh = writes.filter((write) => !known.has(identityOf(write)))
   if (fresh.some(({ stamp }) => timestamps.has(stamp))) return false
-  if (fresh.length > 0) await saveReceipts(tables, work.receipts)
   if (work.deviceIds.length > 0) {
     const deviceIds = [...new Set([...work.deviceIds, ...(await deviceIdsIn(tables))])]
     tables.report.put({ key: REPORT_KEY, deviceIds: deviceIds.slice(0, MAX_DEVICE_IDS) })

@@ -2,7 +2,6 @@ import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import { type ByteStorages, FileStore, isDraft } from '../files/file-store.ts'
 import { OutboxStore, pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
-import { receiptKeys } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
 import { CopyStore } from '../recovery/copy-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
@@ -165,7 +164,6 @@ async function keysOfWork(
   return new Set([
     ...[...pending, ...refused, ...files, ...claims].map(({ key }) => key),
     ...claims.map(({ reference }) => `file ${reference.$file}`),
-    ...receiptKeys(writes),
     ...(writes.length > 0 ? [REPORT_KEY] : []),
   ])
 }

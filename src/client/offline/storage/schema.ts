@@ -170,15 +170,6 @@ export interface SetAsideRow {
   readonly wasReadable?: boolean
 }
 
-/** An older node's confirmations of one client's additions at a path, by field. */
-export interface Receipt {
-  readonly client: string
-  readonly path: string
-  readonly members: object
-}
-
-type ReceiptRow = Receipt & { readonly key: string }
-
 /** A file on this device. */
 export interface FileRow {
   /** `file HASH`, or `draft ID` while its bytes are being written or removed. */
@@ -362,13 +353,12 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     report: new Rows<ReportRow>(record, 'deviceIds'),
     roles: new Rows<RolesRow>(record, 'roles'),
     keep: new Rows<KeepRow>(record, 'named'),
-    receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),
     unloads: new Rows<UnloadRow>(record, 'unloaded'),
     /** File chunks have separate storages, and are never listed. */
     chunks: new Rows<ChunkRow>(record) as Omit<Rows<ChunkRow>, 'all'>,
-    /** All of the above. */
+    /** All of the above, and the unused rows with `members` in which earlier releases kept a node's receipts. */
     records: new Rows<{ readonly key: string | number }>(record),
     outbox: new Rows<OutboxRow>(outbox),
     refused: new Rows<RefusedRow>(refused),

@@ -9,10 +9,9 @@ import { browserOn } from '../../../client/offline/catalogue.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { GLOB, open, textAt } from '../../../client/yjs/editor.ts'
 import { photo, tokenOf } from '../../../features/files/scene.ts'
-import { releasedClient } from '../../../released/builds.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
 import { runningNode } from '../../running.ts'
-import { emptied, keep, later, LoneNode, said } from './scene.ts'
+import { emptied, keep, later, LoneNode, said, SocketWithoutEdits } from './scene.ts'
 
 /** A node that has lost the second value of a note, and the device that has it. */
 async function restored(first: unknown, second: unknown, device = tablet({ keep })) {
@@ -182,14 +181,14 @@ test('a recovery fails if its device leaves before a file has arrived', async ()
 
 // A client of 0.6.0 does not report which versions it has edited, so the node must recognise the Yjs entry.
 test.for([
-  ['this version', async () => ({ connect })],
-  ['0.6.0', () => releasedClient('4de540a1')],
+  ['this version', WebSocket],
+  ['0.6.0', SocketWithoutEdits],
 ] as const)(
   '--overwrite keeps what an open editor has written since the loss, with a client of %s',
-  async ([, load]) => {
+  async ([, WebSocket]) => {
     const node = await LoneNode.open()
     const options = { offline: 'app', keep: [GLOB], directory: scratchDir(), WebSocket }
-    const client = (await load()).connect(node.url, options)
+    const client = connect(node.url, options)
     onTestFinished(async () => void (await client.close()))
     await client.sync.caughtUp()
     const editor = await open(client)

@@ -3,11 +3,12 @@ import { WebSocket } from 'ws'
 import { scratchDir } from '../../../cli/command.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { append, GLOB, open, textAt } from '../../../client/yjs/editor.ts'
+import { connected } from '../../../client/connected.ts'
 import { releasedClient } from '../../../released/builds.ts'
 import { read } from '../../../repo/sources.ts'
 import { SkippingClock } from '../../../state/feed/scene.ts'
 import { runningNode } from '../../running.ts'
-import { emptied, keep, later, LoneNode, said } from './scene.ts'
+import { emptied, keep, later, LoneNode, said, SocketWithoutEdits } from './scene.ts'
 
 test('the commands of the manual recover an entry', async () => {
   const { node, device } = await emptied()
@@ -56,13 +57,9 @@ test('a sale of a client of 0.5.0 arrives at once, and its addition after the re
 })
 
 test('a client of 0.6.0 gives its copies back, and its delete during the outage is no conflict', async () => {
-  const { connect } = await releasedClient('4de540a1')
   const [node, directory] = [await LoneNode.open(), scratchDir()]
-  const openAt = (url: string) => {
-    const client = connect(url, { offline: 'app', keep, directory, WebSocket })
-    onTestFinished(async () => void (await client.close()))
-    return client
-  }
+  const openAt = (url: string) =>
+    connected(url, { offline: 'app', keep, directory, WebSocket: SocketWithoutEdits })
   const restore = await node.backup()
   await later()
   for (const id of [1, 2]) await node.state.set(`notes/${id}`, id)

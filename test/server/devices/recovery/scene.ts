@@ -1,6 +1,8 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { WebSocket } from 'ws'
+import { separated } from '../../../../src/core/protocol/joined.ts'
 import {
   type Filter,
   restoreBackup,
@@ -133,4 +135,14 @@ export async function emptied(
   await device.visit(node)
   await node.startEmpty()
   return { node, device }
+}
+
+/** Offers copies as a client of 0.6.0 does, which says neither when it had them nor which it has edited. */
+export class SocketWithoutEdits extends WebSocket {
+  override send(message: string): void {
+    for (const text of separated(message)) {
+      const isOffer = text.includes('"op":"recover","path":"offer"')
+      super.send(isOffer ? text.replace(/,"(seq|raw|editedUntil|wasReadable)":[^,}]+/g, '') : text)
+    }
+  }
 }
