@@ -27,7 +27,7 @@ export type {
   Unfit,
 } from './client/status.ts'
 export type { ActionWrite, BatchWrite, TypedClient, TypedEntry } from './client/typed.ts'
-export type { Patch, PathTo, Strict, TypedReads } from './core/typed.ts'
+export type { Patch, PathTo, TypedReads } from './core/typed.ts'
 export type {
   Conditions,
   ConflictingWrite,
@@ -42,10 +42,8 @@ export type { SchemaIssue } from './core/issues.ts'
 export type { CommitLevel } from './core/commitment.ts'
 export type {
   Count,
-  CountOptions,
   CountQuery,
   Found,
-  ListOptions,
   ListQuery,
   SearchOptions,
   Where,

@@ -1,5 +1,4 @@
 // The shape of the data. The page and the node share it.
-import type { Strict } from 'skerry/client'
 import { z } from 'zod'
 
 /** An id becomes part of a path, so it must not contain a slash. */
@@ -22,7 +21,7 @@ type Booking = Omit<z.infer<typeof Request>, 'id' | 'label'> & {
   isInvoiced: boolean
 }
 
-export type Paths = Strict<{
+export type Paths = {
   'companies/*/customers/*': z.infer<typeof Customer>
   'companies/*/items/*': z.infer<typeof Item>
   'companies/*/bookings/*': Booking
@@ -30,4 +29,4 @@ export type Paths = Strict<{
   'companies/*/invoices/*': { number: number; customer: string; cents: number }
   /** The calls of each action. */
   'companies/*/calls/*/*': unknown
-}>
+}

@@ -1,6 +1,5 @@
-import type { KeyOf, Strict } from '../core/typed.ts'
 import { Client } from './client.ts'
-import type { Addresses, AnyClientOptions, ClientOptions } from './options.ts'
+import type { Addresses, ClientOptions } from './options.ts'
 import { assertRandomness } from './system.ts'
 import type { GlobOfKeepIsNotAmong, Keeping, KeepingLiterals, TypedClient } from './typed.ts'
 
@@ -16,7 +15,7 @@ import type { GlobOfKeepIsNotAmong, Keeping, KeepingLiterals, TypedClient } from
  * await client.set('users/ada', { name: 'Ada' })
  * for await (const users of client.watch<User>('users/*')) render(users)
  */
-export function connect(url: Addresses, options?: AnyClientOptions): Client
+export function connect(url: Addresses, options?: ClientOptions): Client
 /**
  * Connects to a node, and returns a typed client. `Paths` maps each path or glob to the type of its data, so that the
  * compiler checks reads and writes.
@@ -28,17 +27,17 @@ export function connect<Paths extends object>(
   options?: Omit<ClientOptions, 'keep'> & Keeping<Paths>,
 ): TypedClient<Paths>
 // A misspelt glob can't be refused at the argument itself: every type that accepts a `string` accepts it too.
-export function connect<Paths extends Strict<object>>(
-  url: Addresses,
-  options: Omit<ClientOptions, 'keep'> & KeepingLiterals,
-): GlobOfKeepIsNotAmong<KeyOf<Paths>>
 export function connect<Paths extends object>(
   url: Addresses,
-  options?: AnyClientOptions,
+  options: Omit<ClientOptions, 'keep'> & KeepingLiterals,
+): GlobOfKeepIsNotAmong<keyof Paths>
+export function connect<Paths extends object>(
+  url: Addresses,
+  options?: ClientOptions,
 ): TypedClient<Paths>
 // Calls take the first signature that fits, and `ReturnType<typeof connect>` takes the last.
 export function connect(url: Addresses, options?: ClientOptions): Client
-export function connect(url: Addresses, options: AnyClientOptions = {}): object {
+export function connect(url: Addresses, options: ClientOptions = {}): object {
   assertRandomness()
   return new Client(url, options)
 }

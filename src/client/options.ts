@@ -16,10 +16,8 @@ import { liveUrl } from './url.ts'
 /** The address of a node, or those of several linked nodes with the preferred one first. */
 export type Addresses = string | readonly string[]
 
-/**
- * The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`.
- */
-export interface ClientOptions<Kept extends string | KeptList = string> {
+/** The options of `connect`. `Kept` is the type of the items of `keep`. */
+export interface ClientOptions<Kept extends string | KeptList = string | KeptList> {
   /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
   readonly token?: string | ((node: string) => string | Promise<string>)
   /**
@@ -67,9 +65,6 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
   readonly appVersion?: string
 }
 
-/** The options with each form of `keep`. */
-export type AnyClientOptions = ClientOptions<string | KeptList>
-
 interface ResolvedClientOptions extends Target {
   readonly storage: OpenEngine | undefined
   readonly encryption: DeviceEncryption | undefined
@@ -102,7 +97,7 @@ const NAMES: readonly string[] = [
 /** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
 export function resolveClientOptions(
   url: Addresses,
-  options: AnyClientOptions,
+  options: ClientOptions,
   platform: Platform,
 ): ResolvedClientOptions {
   for (const name of Object.keys(options)) {
@@ -172,7 +167,7 @@ function offlineOptionsOf({
   storage,
   encryption,
   migrations,
-}: AnyClientOptions) {
+}: ClientOptions) {
   for (const [name, value] of Object.entries({ keep, storage, migrations }))
     if (offline === false && value) refuse(name, 'it needs offline')
   if (storage !== undefined && typeof storage !== 'function')

@@ -1,6 +1,6 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
-import type { ExtendedListOptions, ListOptions } from '../core/query/options.ts'
+import type { ListQuery } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import { ClientError, clientError } from './error.ts'
@@ -43,10 +43,10 @@ export interface Seen<V> {
   readonly unavailable?: true | undefined
 }
 
-/** The options of `useWatch`. */
-export type UseWatchOptions<T = unknown> = ListOptions<T> | HookOptions<T>
+/** The options of `useWatch`. It is a union, since a `ListQuery<any>` fits only its own interface. */
+export type UseWatchOptions<T = unknown> = ListQuery<T> | HookOptions<T>
 
-interface HookOptions<T> extends ExtendedListOptions<T> {
+interface HookOptions<T> extends ListQuery<T> {
   /**
    * True shows the previous list while that of new arguments loads, with `complete` and `live` false. No list is carried
    * across a change of user or client. Default false.

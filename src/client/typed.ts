@@ -5,14 +5,12 @@ import type {
   DataAt,
   Glob,
   HeldAt,
-  KeyOf,
   Known,
   Patch,
   PathsOf,
   PathTo,
   PlainWrite,
   UnknownFields,
-  strict,
 } from '../core/typed.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
@@ -28,18 +26,6 @@ export interface TypedEntry<T> extends Entry<T> {
   readonly path: PathTo<T>
 }
 
-/** Yields `T` if `P` is the path of an entry, and the schema `S` is not strict. */
-type IfLenient<S, P, T> = string extends P ? (typeof strict extends keyof S ? never : T) : never
-
-/** Yields `D` if the compiler knows nothing of such a value, or nothing of its fields. */
-type Untyped<D> = unknown extends D
-  ? D
-  : string extends keyof D
-    ? unknown extends D[keyof D]
-      ? D
-      : never
-    : never
-
 export type ListAt<S, P> = readonly TypedEntry<DataAt<S, P>>[]
 
 /** The type of a watch's value: a list for a glob, an entry or null for a path, and either for a plain `string`. */
@@ -51,24 +37,12 @@ export type ValueAt<S, P> = string extends P
     ? ListAt<S, P>
     : TypedEntry<DataAt<S, P>> | null
 
-/** Lets the objects in `T` have further fields. Only an index signature of `any` accepts interfaces. */
-type Open<T> = T extends readonly unknown[]
-  ? T
-  : T extends object
-    ? // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
-      { readonly [Name in keyof T]: Open<T[Name]> } & Readonly<Record<string, any>>
-    : T
-
-type PatchAt<S, P> = Patch<DataAt<S, P>> | IfLenient<S, P, Open<Patch<DataAt<S, P>>>>
-
-type AmountsAt<S, P> = Amounts<DataAt<S, P>> | IfLenient<S, P, Open<Amounts<DataAt<S, P>>>>
-
 /** One write of a batch. */
 export type BatchWrite<S> = Conditions & PlainWrite<S>
 
 /** One write of an action. */
 export type ActionWrite<S> =
-  | { readonly op: 'delete'; readonly path: PathsOf<KeyOf<S>> }
+  | { readonly op: 'delete'; readonly path: PathsOf<keyof S> }
   | Exclude<PlainWrite<S>, { op: 'delete' }>
 
 /** The paths and fields of the writes `W` that `S` lacks. */
@@ -85,8 +59,8 @@ type WriteAt<S, P> = Conditions &
   (
     | { readonly op: 'delete'; readonly path: P }
     | { readonly op: 'set' | 'push'; readonly path: P; readonly data: NoInfer<DataAt<S, P>> }
-    | { readonly op: 'patch'; readonly path: P; readonly data: NoInfer<PatchAt<S, P>> }
-    | { readonly op: 'add'; readonly path: P; readonly data: NoInfer<AmountsAt<S, P>> }
+    | { readonly op: 'patch'; readonly path: P; readonly data: NoInfer<Patch<DataAt<S, P>>> }
+    | { readonly op: 'add'; readonly path: P; readonly data: NoInfer<Amounts<DataAt<S, P>>> }
   )
 
 /** The paths and globs that have some path in common with `Key`. */
@@ -100,7 +74,7 @@ type OrList<Glob extends string> = Glob | KeptList<Glob>
 
 /** The option `keep` with globs of the schema `S`. */
 export interface Keeping<S> {
-  readonly keep?: readonly OrList<Overlapping<KeyOf<S>>>[]
+  readonly keep?: readonly OrList<Overlapping<keyof S>>[]
 }
 
 /** The option `keep` with spelt-out texts only. A variable of the type `string` can't be checked. */
@@ -108,7 +82,7 @@ export interface KeepingLiterals {
   readonly keep: readonly OrList<Uncapitalize<string> | Capitalize<string>>[]
 }
 
-/** What `connect` returns if `keep` has a glob that a strict schema lacks, so that no use of the client compiles. */
+/** What `connect` returns if `keep` has a glob that the schema lacks, so that no use of the client compiles. */
 export interface GlobOfKeepIsNotAmong<Paths> {
   readonly paths: Paths
 }
@@ -127,9 +101,9 @@ interface TypedMethods<S> {
     glob: Known<S, P>,
     options?: NoInfer<CountQuery<DataAt<S, P>>>,
   ): Promise<Count>
-  set<P extends string, D = never>(
+  set<P extends string>(
     path: Known<S, P>,
-    data: NoInfer<DataAt<S, P>> | IfLenient<S, NoInfer<P>, Untyped<D>>,
+    data: NoInfer<DataAt<S, P>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   push<P extends string>(
@@ -137,14 +111,14 @@ interface TypedMethods<S> {
     data: NoInfer<DataAt<S, P>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
-  patch<P extends string, D = never>(
+  patch<P extends string>(
     path: Known<S, P>,
-    changes: NoInfer<PatchAt<S, P>> | IfLenient<S, NoInfer<P>, Untyped<D>>,
+    changes: NoInfer<Patch<DataAt<S, P>>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   add<P extends string>(
     path: Known<S, P>,
-    amounts: NoInfer<AmountsAt<S, P>>,
+    amounts: NoInfer<Amounts<DataAt<S, P>>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   delete<P extends string>(pattern: Known<S, P>, options?: WriteOptions): Promise<WriteOutcome>

@@ -37,18 +37,6 @@ export type HeldAt<P> = typeof holds extends keyof P
     : unknown
   : unknown
 
-export declare const strict: unique symbol
-
-/**
- * Turns on three more checks for the paths `S`. A glob in `keep` must be among them. Through the `path` of an entry, a
- * value of the type `unknown` can't be written, nor an undeclared field patched.
- * @example const client = connect<Strict<{ 'sales/*': Sale }>>(url)
- */
-export type Strict<S> = S & { readonly [strict]: never }
-
-/** The paths and globs of the schema `S`. */
-export type KeyOf<S> = Exclude<keyof S, typeof strict>
-
 /**
  * Looks up the data type of the path `P` in the schema `S`. Yields `never` if the schema lacks that path, and `unknown`
  * if `P` is just `string`.
@@ -57,10 +45,10 @@ export type DataAt<S, P> = string extends P
   ? HeldAt<P>
   : P extends keyof S
     ? S[P]
-    : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[KeyOf<S>]
+    : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
 
 /** Yields `P` if it is a valid path in schema `S`. Otherwise yields the valid paths, to show in the type error. */
-export type Known<S, P> = [DataAt<S, P>] extends [never] ? KeyOf<S> : P
+export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
 /** A merge patch: `null` removes an optional field or a key of a `Record`, and arrays are replaced whole. */
 export type Patch<T> = T extends readonly unknown[]
@@ -100,7 +88,7 @@ export type PlainWrite<S> =
         | { readonly op: 'patch'; readonly data: Patch<S[Key]> }
         | { readonly op: 'add'; readonly data: Amounts<S[Key]> }
       )
-    }[KeyOf<S>]
+    }[keyof S]
 
 /** An entry as the node's own code reads it. Its `path` is spelt out, so that a write to it is checked. */
 export type ReadAt<S, P> = StateEntry<DataAt<S, P>> & { readonly path: PathsOf<P> }

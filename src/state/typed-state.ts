@@ -5,7 +5,6 @@ import type {
   Amounts,
   DataAt,
   Glob,
-  KeyOf,
   Known,
   Patch,
   PathsOf,
@@ -38,7 +37,7 @@ interface Matching<T> {
 
 type Delete<S> = {
   [Key in keyof S]: { readonly op: 'delete'; readonly path: PathsOf<Key> } & Matching<S[Key]>
-}[KeyOf<S>]
+}[keyof S]
 
 /**
  * One write of a batch or transaction of {@link TypedState}.

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Entry, ListOptions } from '../../src/client.ts'
+import type { Entry, ListQuery } from '../../src/client.ts'
 import { silent } from '../../src/server/log.ts'
 import { runningNode } from '../server/running.ts'
 import { connected } from './connected.ts'
@@ -17,7 +17,7 @@ test.each(['node', 'client', 'device'])(
       ...(kind === 'device' && { offline: true, keep: ['a/*'] }),
     })
     await client.sync.caughtUp()
-    const list = (options: ListOptions): Promise<Entry[]> =>
+    const list = (options: ListQuery): Promise<Entry[]> =>
       kind === 'node' ? node.state.list('a/*', options) : client.list('a/*', options)
     for (const orderBy of [undefined, 'n', '$created', '$updated', 'done:asc,n:desc']) {
       const all = await list({ orderBy })

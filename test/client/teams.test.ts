@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../src/client.ts'
 import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
-import type { AnyClientOptions } from '../../src/client/options.ts'
+import type { ClientOptions } from '../../src/client/options.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
 import { account, officeWith, signedIn, TEAM_ROLES } from '../features/users/fleet.ts'
@@ -27,7 +27,7 @@ async function board() {
   onTestFinished(() => line.close())
   const [token, directory] = [await signedIn(office, 'ada'), scratchDir()]
   const keep = [{ glob: GLOB, where: { open: true }, readable: true }]
-  const open = (more: AnyClientOptions = {}) =>
+  const open = (more: ClientOptions = {}) =>
     connected(line.url, { token, directory, offline: 'board', keep, ...more })
   const assign = (role: string) =>
     new AdminApi(office).call('PATCH', 'people/ada', { roles: [role] })

@@ -7,7 +7,6 @@ import {
   type KeptList,
   type Where,
   type Entry,
-  type Strict,
   type TypedClient,
   type TypedEntry,
 } from '../../src/client.ts'
@@ -115,19 +114,12 @@ export const keeping = (url: string, shop: string, options: ClientOptions, keep:
   connect<Paths>(url, options).sync,
   connect<Paths>(url, { keep }).sync,
   connect<Paths>(url, { keep: ['sales/*', shop, `${shop}/*`] }).sync,
-  connect<Paths>(url, { offline: true, keep: ['sales/*', 'untyped/*'] }).sync,
-  connect<Strict<Paths>>(url, { keep: ['sales/*', 'shops/*/*', shop] }).sync,
-  connect<Strict<Paths>>(url, { keep }).sync,
+  connect<Paths>(url, { keep: ['sales/*', 'shops/*/*', shop] }).sync,
   // @ts-expect-error a typo in the glob
-  connect<Strict<Paths>>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
+  connect<Paths>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
 ]
 
-export const readingKeep = (
-  plain: ClientOptions,
-  passed: Parameters<typeof connect>[1],
-  narrowed: ClientOptions<string | KeptList>,
-) => [
-  [plain, passed].map((options): readonly string[] | undefined => options?.keep),
+export const readingKeep = (plain: ClientOptions, narrowed: ClientOptions<string | KeptList>) => [
   connect('', { ...plain, keep: ['shops/*/*', { glob: 'sales/*', where: { cents: 1 } }] }).sync,
   connect('', narrowed).sync,
   connect<Paths>('', narrowed).sync,
@@ -138,30 +130,6 @@ export const readingWhere = (client: TypedClient<Paths>, where: Where) => [
   Object.values(where).map((each) => (typeof each === 'object' ? each?.gt : each)),
 ]
 
-interface Refund {
-  refunded: boolean
-}
-
-export async function byDefault(client: TypedClient<Paths>, parsed: unknown, refund: Refund) {
-  const { path, data } = (await client.get('sales/1'))!
-  await client.set(path, parsed)
-  await client.set(path, parsed as Record<string, unknown>)
-  await client.patch(path, parsed)
-  await client.patch(path, { refunded: true })
-  await client.patch(path, { ...data, refunded: true })
-  await client.patch(path, refund)
-  await client.add(path, { prints: 1 })
-  await client.batch([{ op: 'patch', path, data: { refunded: true } }])
-  // @ts-expect-error a wrong type
-  await client.patch(path, { cents: '2', refunded: true })
-  // @ts-expect-error a wrong type
-  await client.set(path, { cents: '2' })
-  // @ts-expect-error a spelt-out path is checked in full
-  await client.set('sales/1', parsed)
-  // @ts-expect-error a spelt-out path is checked in full
-  await client.patch('sales/1', { refunded: true })
-}
-
 export async function removingKeys(
   client: TypedClient<{ task: { byId: Record<string, Sale>; fixed: Record<'a' | 'b', true> } }>,
   id: string,
@@ -171,7 +139,7 @@ export async function removingKeys(
   await client.patch('task', { fixed: { a: null } })
 }
 
-export async function strictly(client: TypedClient<Strict<Paths>>, parsed: unknown) {
+export async function throughThePathOfAnEntry(client: TypedClient<Paths>, parsed: unknown) {
   const { path, data } = (await client.get('sales/1'))!
   expectTypeOf(data).toEqualTypeOf<Sale>()
   expectTypeOf(useWatch(client, 'sales/*').value![0]!.data).toEqualTypeOf<Sale>()
@@ -184,6 +152,8 @@ export async function strictly(client: TypedClient<Strict<Paths>>, parsed: unkno
   await client.set(path, parsed)
   // @ts-expect-error an undeclared field
   await client.patch(path, { refunded: true })
+  // @ts-expect-error an undeclared field
+  await client.add(path, { prints: 1 })
   // @ts-expect-error an undeclared field
   await client.batch([{ op: 'patch', path, data: { refunded: true } }])
 }

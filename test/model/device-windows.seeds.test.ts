@@ -1,7 +1,7 @@
 /** A device reads windows, pages and single messages of a growing chat, and answers from them offline. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { Client, ClientError, ListOptions } from '../../src/client.ts'
+import type { Client, ClientError, ListQuery } from '../../src/client.ts'
 import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { connected } from '../client/connected.ts'
 import { NOWHERE, tablet } from '../client/offline/tablet.ts'
@@ -31,7 +31,7 @@ const READS: Read[] = [
   ]),
 ]
 
-function queryOf({ limit, order, isEven, below }: Read): ListOptions {
+function queryOf({ limit, order, isEven, below }: Read): ListQuery {
   const after = below ? { path: `chat/${below}`, created: 0n, data: { n: below } } : undefined
   return { limit, order, orderBy: order && 'n', where: isEven && { isEven }, after }
 }

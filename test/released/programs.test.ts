@@ -1,12 +1,5 @@
 import { describe, expect, expectTypeOf, test, vi } from 'vitest'
-import type {
-  CountOptions,
-  CountQuery,
-  ListOptions,
-  ListQuery,
-  SyncState,
-  Where,
-} from '../../src/client.ts'
+import type { CountQuery, ListQuery, SyncState } from '../../src/client.ts'
 import { createCoordinator, MemoryEngine, openEventLog } from '../../src/events.ts'
 import { skerryError } from '../../src/index.ts'
 import type { UseWatchOptions } from '../../src/react.ts'
@@ -76,22 +69,14 @@ test('a sync state with the fields of 0.5.0, such as a mock, compiles', () => {
   expectTypeOf<Pick<SyncState, Connection | Outbox | Copy>>().toExtend<SyncState>()
 })
 
-test('the fields that typed options name fit other options', async () => {
+test('typed options take sets, several fields and untyped options', async () => {
   interface Task {
     rank: number
     tags: Record<string, boolean>
   }
   const { state } = await runningNode()
   await state.set('tasks/1', { rank: 1, tags: { bug: true } })
-  const totals = <T>({ where, orderBy }: ListOptions<T>) =>
-    state.count<T>('tasks/*', { where, groupBy: orderBy })
-  const rows = <T>(options: ListOptions<T>) => state.list<T>('tasks/*', options)
-  const byGroup = ({ groupBy }: CountOptions<Task>) => rows<Task>({ orderBy: groupBy })
-  const byColumn = (orderBy: Exclude<keyof Where<Task>, '$or'>) => rows<Task>({ orderBy })
-  expect((await totals<Task>({ orderBy: 'rank' })).groups).toEqual([{ value: 1, count: 1 }])
-  expect(await byGroup({ groupBy: 'rank' })).toEqual(await byColumn('rank'))
-
-  type Untyped = ListOptions<ReturnType<typeof JSON.parse>>
+  type Untyped = ListQuery<ReturnType<typeof JSON.parse>>
   expectTypeOf<(options: ListQuery<Task>) => void>().toBeCallableWith({} as Untyped)
   expectTypeOf<(options: UseWatchOptions<Task>) => void>().toBeCallableWith({} as Untyped)
 

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../src/client.ts'
-import type { AnyClientOptions } from '../../src/client/options.ts'
+import type { ClientOptions } from '../../src/client/options.ts'
 import { generateKey } from '../../src/events.ts'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing/proxy.ts'
@@ -115,7 +115,7 @@ function consoleWarnings(): string[] {
   return warnings
 }
 
-async function disconnected(node: Server, options: AnyClientOptions) {
+async function disconnected(node: Server, options: ClientOptions) {
   const proxy = await LinkProxy.open(node.url)
   onTestFinished(() => proxy.close())
   const client = connected(proxy.url, { offline: true, ...options })

@@ -1,6 +1,6 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
-import { defineAction, type Strict } from '../../src/client.ts'
+import { defineAction } from '../../src/client.ts'
 import { defineFilters, type StateWrite, type TypedState, typedState } from '../../src/index.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -26,13 +26,12 @@ interface Invoice {
   parts?: Invoice[]
 }
 
-interface Data {
+interface Paths {
   'companies/*': { name: string }
   'companies/*/bookings/*': Booking
   'companies/*/invoices/*': Invoice
   'stock/fuel': { left: number }
 }
-type Paths = Strict<Data>
 
 const company: string = 'acme'
 const id: string = 'b1'
@@ -90,7 +89,7 @@ test('typed filters are ordinary filters, under narrower and wider patterns too'
     },
     '**': { open: true },
   })
-  const state = typedState<Data>((await runningNode({ filters })).state)
+  const state = typedState<Paths>((await runningNode({ filters })).state)
   await state.set('companies/acme/bookings/1', { ...saw, status: 'invoiced', note: 'secret' })
   expect((await state.get('companies/acme/bookings/1'))?.data).toEqual(saw)
 })

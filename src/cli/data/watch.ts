@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { IncomingMessage } from 'node:http'
-import type { ClientError, ClientOptions, Entry, ListOptions } from '../../client.ts'
+import type { ClientError, ClientOptions, Entry, ListQuery } from '../../client.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { upgradeError } from '../../core/upgrade.ts'
 import { proxyAgent } from '../../runtime/proxy.ts'
@@ -69,7 +69,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   }
 }
 
-function optionsOf(path: string, flags: ListFlags): ListOptions {
+function optionsOf(path: string, flags: ListFlags): ListQuery {
   const { where, orderBy, order, collate, limit } = flags
   const search = searchOf(flags.search, flags.searchFields, flags.typos)
   const { from, to } = periodOf(flags)

@@ -1,11 +1,11 @@
 import { fieldOf } from '../query/field-name.ts'
-import type { ListOptions } from '../query/options.ts'
+import type { ListQuery } from '../query/options.ts'
 import { termsIn } from '../query/terms.ts'
 import { isObject } from '../value.ts'
 
 /** Warns of an `after` that was cut down so far that it lacks a sorted field. A whole entry may lack one. */
 export function cursorWarning(options: object | undefined): string | undefined {
-  const { after, orderBy } = (options ?? {}) as ListOptions
+  const { after, orderBy } = (options ?? {}) as ListQuery
   if (!isObject(after) || typeof orderBy !== 'string') return undefined
   const { data, updated } = after as { data?: unknown; updated?: unknown }
   if (data !== undefined && updated !== undefined) return undefined

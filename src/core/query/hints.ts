@@ -3,7 +3,7 @@ import { COMPOSITE, compareKeys, type Fields, type Key, PATH, rankOf } from './k
 import { canonical } from './canonical.ts'
 import { isNested, isOwnTime } from './field-name.ts'
 import { MOMENT, OPERATORS } from './operators.ts'
-import type { CountOptions } from './options.ts'
+import type { CountQuery } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
 import { folded, momentOf } from './texts.ts'
 import { keysInArrays } from './fields.ts'
@@ -36,7 +36,7 @@ export class Hints {
   readonly #fields: ReadonlyMap<string, string>
   readonly #seen = new Map<string, Seen>()
 
-  constructor(query: Query, { groupBy, sum }: CountOptions = {}) {
+  constructor(query: Query, { groupBy, sum }: CountQuery = {}) {
     this.#query = query
     this.#sum = sum
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')

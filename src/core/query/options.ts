@@ -64,7 +64,7 @@ type Condition<T, Name> =
   | Operators<Compared<T, Name>, Name extends keyof T ? ElementOf<T[Name]> : Operand>
 
 /** The branches of `$or`. Each has conditions by field, and no `$or` of its own. */
-type Branches<T> = readonly { readonly [Name in Field<T>]?: Condition<T, Name> }[]
+type Branches<T> = readonly { readonly [Name in Field<T> | SetField<T>]?: Condition<T, Name> }[]
 
 /** An index signature has to admit `$or`. As a kind of `Operators`, that does not widen the type of other fields. */
 type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
@@ -76,7 +76,7 @@ type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
  * @example { done: false, $or: [{ owner: 'ada' }, { helpers: { has: 'ada' } }] }
  */
 export type Where<T = unknown> = {
-  readonly [Name in Field<T> | '$or']?: Name extends '$or'
+  readonly [Name in Field<T> | SetField<T> | '$or']?: Name extends '$or'
     ? Branches<T>
     : Condition<T, Name> | (string extends Name ? BranchesAsCondition<T> : never)
 }
@@ -109,9 +109,12 @@ export interface MatchOptions<T = unknown> {
 }
 
 /** The options of a list or watch: conditions, order and paging. */
-export interface ListOptions<T = unknown> extends MatchOptions<T> {
-  /** Sorts by this field, and then by path. Default: by the time of creation. */
-  readonly orderBy?: Field<T> | undefined
+export interface ListQuery<T = unknown> extends MatchOptions<T> {
+  /**
+   * Sorts by this field, or by up to four with their directions, and then by path. Default: by the time of creation.
+   * @example 'priority:desc,due:asc'
+   */
+  readonly orderBy?: Field<T> | SortTerms<T> | undefined
   /**
    * Sorts the texts of `orderBy` as a language does, such as `de`, or as moments by `time`. Default: by character code.
    */
@@ -126,41 +129,11 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
 }
 
 /** The options of a count: conditions, grouping and a sum. */
-export interface CountOptions<T = unknown> extends MatchOptions<T> {
-  /** Counts separately for each value of this field, or for each element of an array; at most 10,000 values. */
-  readonly groupBy?: Field<T> | undefined
-  /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
-  readonly sum?: Field<T> | undefined
-}
-
-type SetBranch<T> = { readonly [Name in Field<T> | SetField<T>]?: Condition<T, Name> }
-
-type WhereWithSets<T> = unknown extends T
-  ? never
-  : SetBranch<T> & { readonly $or?: readonly SetBranch<T>[] }
-
-// Programs use the keys of `Where`, and the `orderBy` and `groupBy` of their options, as fields. So only the types of
-// the calls' parameters admit more than fields. They are unions, since `ListOptions<any>` fits only its own interface.
-
-/** What a list or watch takes: {@link ListOptions}, with conditions on sets and an order by several fields. */
-export type ListQuery<T = unknown> = ListOptions<T> | ExtendedListOptions<T>
-
-export interface ExtendedListOptions<T> extends Omit<ListOptions<T>, 'where' | 'orderBy'> {
-  readonly where?: Where<T> | WhereWithSets<T> | undefined
-  /**
-   * Sorts by this field, or by up to four with their directions, and then by path. Default: by the time of creation.
-   * @example 'priority:desc,due:asc'
-   */
-  readonly orderBy?: Field<T> | SortTerms<T> | undefined
-}
-
-/** What a count takes: {@link CountOptions}, with sets in conditions and groups. */
-export type CountQuery<T = unknown> = CountOptions<T> | ExtendedCountOptions<T>
-
-interface ExtendedCountOptions<T> extends Omit<CountOptions<T>, 'where' | 'groupBy'> {
-  readonly where?: Where<T> | WhereWithSets<T> | undefined
+export interface CountQuery<T = unknown> extends MatchOptions<T> {
   /** Counts separately for each value of this field, element of an array or key of a set; at most 10,000 values. */
   readonly groupBy?: Field<T> | SetField<T> | undefined
+  /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
+  readonly sum?: Field<T> | undefined
 }
 
 /** The way a query was answered: by an index, by a scan, or from the copy of an offline client. */

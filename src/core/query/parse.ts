@@ -1,7 +1,7 @@
 import { elementsIn, fieldsIn } from '../json.ts'
 import { cursorKeys } from './cursor.ts'
 import { keyOfJson } from './key.ts'
-import type { CountOptions } from './options.ts'
+import type { CountQuery } from './options.ts'
 import type { Position, QueryOptions, Refuse } from './query.ts'
 import { NEWER_NODE } from './target.ts'
 
@@ -28,7 +28,7 @@ const NAMES = [
 ]
 
 /** The options of a list query, or of a count query if `count` is set. */
-export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
+export type TargetOptions = QueryOptions & CountQuery & { readonly count?: true }
 
 /** Parses the options from a query in text form: a glob, a line feed, and JSON. Undefined if it has no options. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {

@@ -1,5 +1,5 @@
 import { COMPOSITE, compareKeys, type Fields, type Key } from './key.ts'
-import type { Count, CountOptions, Source, Total } from './options.ts'
+import type { Count, CountQuery, Source, Total } from './options.ts'
 import { assertField, type Refuse } from './query.ts'
 import { isSetField } from './sets.ts'
 
@@ -7,12 +7,12 @@ const MAX_GROUPS = 10_000
 
 /** Aggregates entries for a count query: their number and a sum, optionally by group. */
 export class Tally {
-  readonly #options: CountOptions
+  readonly #options: CountQuery
   readonly #refuse: Refuse
   readonly #all = new Sum()
   readonly #groups = new Map<Key, Sum>()
 
-  constructor(options: CountOptions, refuse: Refuse) {
+  constructor(options: CountQuery, refuse: Refuse) {
     if (!isSetField(options.groupBy)) assertField('groupBy', options.groupBy, refuse)
     assertField('sum', options.sum, refuse)
     this.#options = options

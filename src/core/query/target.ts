@@ -1,28 +1,30 @@
 import { isObject, jsonOf } from '../value.ts'
 import { isOwnTime, fieldOf, ownKey } from './field-name.ts'
 import { PATH } from './key.ts'
-import type { CountOptions, ListOptions } from './options.ts'
+import type { CountQuery, ListQuery } from './options.ts'
 import { termsIn } from './terms.ts'
 
 // A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared
-// watches and offline copies, and is sent as the path of a request. No valid path contains a line feed, so an older
-// node refuses the request instead of answering with the whole list.
+// watches and offline copies, and is sent as the path of a request. No valid path contains a line feed.
 
-/** Marks a query that earlier releases don't understand. They refuse this option, where they might misread the rest. */
+/**
+ * Devices have stored their lists under targets with this option. Without it, or with it in other queries, those lists
+ * would be unknown offline.
+ */
 export const NEWER_NODE = 'needsNewerNode'
 
-/** The value of that mark in a search. Clients of 0.5.0 send `true`, and nodes of 0.5.0 ignore the value. */
+/** The value of that mark in a search. With `true`, as clients of 0.5.0 send it, a node searches by their rules. */
 const SEARCH_VERSION = 2
 
-/** True if the query has more than the first release with queries understood. */
-export function needsNewerNode({
+/** True if the target of this query has {@link NEWER_NODE}. This rule must never change. */
+function needsNewerNode({
   where,
   orderBy,
   groupBy,
   sum,
   collate,
   search,
-}: ListOptions & CountOptions): boolean {
+}: ListQuery & CountQuery): boolean {
   const fields = [...Object.keys(where ?? {}), orderBy, groupBy, sum]
   const operators = Object.values(where ?? {}).flatMap((each) =>
     isObject(each) ? Object.keys(each) : [],
@@ -40,7 +42,7 @@ export function needsNewerNode({
  * Encodes a path or glob and its query options as one text, for a request or a cache key.
  * @throws TypeError if JSON can't express an option
  */
-export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
+export function targetOf(pattern: string, options: ListQuery & CountQuery = {}): string {
   const { search } = options
   // JSON can't express `typos: undefined`.
   if (isObject(search) && search.typos === undefined)
@@ -57,7 +59,7 @@ export function patternOf(target: string): string {
 }
 
 /** Replaces the entry in the option `after` by a paging cursor: the entry's path, creation time and sort key. */
-export function withPlace(options: ListOptions): ListOptions {
+export function withPlace(options: ListQuery): ListQuery {
   const { after, orderBy } = options
   if (!after) return options
   const { path, data, updated = 0n } = after as typeof after & { updated?: bigint }

@@ -1,5 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
-import type { CountOptions } from '../../core/query/options.ts'
+import type { CountQuery } from '../../core/query/options.ts'
 import { invalidRange, searchOf, whereOf } from '../../core/query/words.ts'
 import type { Range } from '../../state/reads/range.ts'
 import { AFTER, placeOf } from './paging.ts'
@@ -53,7 +53,7 @@ export function withSearchHint(query: URLSearchParams, hints: readonly string[] 
  * Parses the URL parameters `count`, `groupBy` and `sum`. Returns undefined if the request asks for a list instead.
  * @throws SKERRY_RANGE_INVALID
  */
-export function countOf(query: URLSearchParams): CountOptions | undefined {
+export function countOf(query: URLSearchParams): CountQuery | undefined {
   const [count, groupBy, sum] = ['count', 'groupBy', 'sum'].map((name) => single(query, name))
   const isAsked =
     count === '' || count?.toLowerCase() === 'true' || groupBy !== undefined || sum !== undefined

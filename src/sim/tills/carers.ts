@@ -1,5 +1,5 @@
 import { Client } from '../../client/client.ts'
-import type { AnyClientOptions } from '../../client/options.ts'
+import type { ClientOptions } from '../../client/options.ts'
 import type { Where } from '../../core/query/options.ts'
 import type { ConditionalPermission, DataVerb } from '../../core/query/permission.ts'
 import { scopeOf } from '../../state/rules/scope.ts'
@@ -24,7 +24,7 @@ const STEPS = 50
 const SETTLE_MS = 600_000
 
 /** The data that each phone syncs and lists. The last phone has only the entries that it has watched. */
-const PHONES: readonly (Pick<AnyClientOptions, 'keep'> & { where?: Where })[] = [
+const PHONES: readonly (Pick<ClientOptions, 'keep'> & { where?: Where })[] = [
   { keep: [GLOB] },
   { keep: [{ glob: GLOB, where: { day: 1 } }], where: { day: 1 } },
   {},
@@ -58,7 +58,7 @@ class Phone {
   readonly #world: World
   readonly #shop: Shop
   readonly #browser: Browser
-  readonly #keep: AnyClientOptions['keep']
+  readonly #keep: ClientOptions['keep']
 
   constructor(world: World, shop: Shop, at: number) {
     this.user = USERS[at]!

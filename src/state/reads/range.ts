@@ -10,9 +10,6 @@ export interface Range extends Omit<QueryOptions, 'after'> {
   readonly after?: (Position & { readonly data?: unknown }) | undefined
 }
 
-/** The options of a list without those that refer to fields of the data. */
-export type PlainRange = Omit<Range, 'where' | 'search' | 'orderBy' | 'collate'>
-
 /**
  * Validates list options, and builds the query and its paging cursor.
  * @throws SKERRY_RANGE_INVALID

@@ -6,10 +6,8 @@ import { cursorKeys } from '../../core/query/cursor.ts'
 import { readTimeMistake } from '../../core/query/milliseconds.ts'
 import {
   type Count,
-  type CountOptions,
   type CountQuery,
   type Found,
-  type ListOptions,
   type ListQuery,
   withSource,
 } from '../../core/query/options.ts'
@@ -59,7 +57,7 @@ export class ValueReads {
     glob: string,
     options: ListQuery<NoInfer<T>> = {},
   ): Promise<Found<VersionedEntry<T>>> {
-    const entries = await this.#queries.list(glob, rangeOf(options as ListOptions))
+    const entries = await this.#queries.list(glob, rangeOf(options as ListQuery))
     return withSource(
       entries.map((entry) => this.versioned<T>(entry)),
       entries.source!,
@@ -68,7 +66,7 @@ export class ValueReads {
   }
 
   async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
-    const count = await this.#queries.count(glob, options as CountOptions)
+    const count = await this.#queries.count(glob, options as CountQuery)
     const hints = [...this.#checkRead('count', glob, options), ...(count.hints ?? [])]
     return hints.length > 0 ? { ...count, hints } : count
   }
@@ -98,7 +96,7 @@ export class ValueReads {
   }
 }
 
-export function rangeOf(options: ListOptions): Range {
+export function rangeOf(options: ListQuery): Range {
   const { after, ...rest } = withPlace(options)
   return { ...rest, after: after && { ...after, ...cursorKeys(after, rest.orderBy) } }
 }

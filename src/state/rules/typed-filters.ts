@@ -1,4 +1,4 @@
-import type { KeyOf, UnknownFields, Without } from '../../core/typed.ts'
+import type { UnknownFields, Without } from '../../core/typed.ts'
 import type { Filter, Filters, WriteFilterContext } from './filters.ts'
 
 // `S` maps paths and globs to the types of their data, and `P` is the pattern of a filter.
@@ -21,7 +21,7 @@ type DataUnder<S, P> = string extends P
   ? unknown
   : P extends keyof S
     ? S[P]
-    : { [Key in keyof S]: Overlap<Key, P> extends true ? S[Key] : never }[KeyOf<S>]
+    : { [Key in keyof S]: Overlap<Key, P> extends true ? S[Key] : never }[keyof S]
 
 interface TypedFilter<T> extends Filter<T> {
   /** Checks or changes the data of a write, before the schema does. Returns the data to store, or nothing to keep it. */

@@ -1,4 +1,4 @@
-import type { Strict, TypedClient } from 'skerry/client'
+import type { TypedClient } from 'skerry/client'
 import { deleteDocument } from 'skerry/yjs'
 
 export const COLUMNS = { todo: 'To do', doing: 'In progress', done: 'Done' }
@@ -18,10 +18,10 @@ export interface Task {
 }
 
 /** The compiler checks each read and write against these. Descriptions are Yjs documents in `texts`. */
-export type Paths = Strict<{
+export type Paths = {
   'teams/*/tasks/*': Task
   'teams/*/checklists/*/*': { text: string; done: boolean; position: string }
-}>
+}
 
 type Client = TypedClient<Paths>
 

@@ -1,4 +1,4 @@
-import type { Strict, TypedClient, TypedEntry } from 'skerry/client'
+import type { TypedClient, TypedEntry } from 'skerry/client'
 
 export const MAX_TEXT = 4000
 export const MAX_NAME = 60
@@ -15,13 +15,13 @@ export interface Message {
 }
 
 /** The compiler checks each read and write against these. */
-export type Paths = Strict<{
+export type Paths = {
   'groups/*/info': { name: string }
   'groups/*/names/*': { name: string }
   'groups/*/messages/*': Message
   /** For each group, `arrived` of the last message that the user has read. */
   'users/*/read': Record<string, number>
-}>
+}
 
 export type Client = TypedClient<Paths>
 

@@ -1,10 +1,4 @@
-import {
-  type BatchWrite,
-  ClientError,
-  type FileReference,
-  type Strict,
-  type TypedClient,
-} from 'skerry/client'
+import { type BatchWrite, ClientError, type FileReference, type TypedClient } from 'skerry/client'
 
 export interface Line {
   article: string
@@ -14,11 +8,11 @@ export interface Line {
 }
 
 /** All data of the till. The compiler checks each read and write against it. */
-export type Paths = Strict<{
+export type Paths = {
   'articles/*': { name: string; cents: number; barcode?: string; picture?: FileReference }
   'stock/*': { left: number }
   'sales/*': { cashier: string; cents: number; lines: Line[] }
-}>
+}
 
 export type Shop = TypedClient<Paths>
 

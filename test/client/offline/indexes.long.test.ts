@@ -7,7 +7,7 @@ import { EntryTable } from '../../../src/client/offline/replica/table.ts'
 import { entryOf, type Version } from '../../../src/client/offline/replica/version.ts'
 import type { ShownWrite } from '../../../src/client/offline/parts.ts'
 import { fieldsOf } from '../../../src/core/query/fields.ts'
-import type { ListOptions } from '../../../src/core/query/options.ts'
+import type { ListQuery } from '../../../src/core/query/options.ts'
 import { targetOf } from '../../../src/core/query/target.ts'
 import { runCount } from '../../support/tiers.ts'
 
@@ -216,7 +216,7 @@ test('an overlay that follows each change of the outbox shows what a replay of a
   )
 })
 
-test.each<[string, ListOptions, number]>([
+test.each<[string, ListQuery, number]>([
   ['the first page', { orderBy: 'name', limit: 5 }, 5],
   ['the first page in a language', { orderBy: 'name', collate: 'de', limit: 5 }, 5],
   ['the newest entries', { limit: 5 }, 5],

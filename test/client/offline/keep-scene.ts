@@ -1,11 +1,11 @@
 import { expect } from 'vitest'
 import { article } from '../../../bench/lib/articles.ts'
-import type { Client, ListOptions } from '../../../src/client.ts'
+import type { Client, ListQuery } from '../../../src/client.ts'
 import type { Server } from '../../../src/index.ts'
 
 export const keep = ['articles/*']
 
-const QUERIES: ListOptions[] = [
+const QUERIES: ListQuery[] = [
   {},
   { where: { barcode: article(7).barcode } },
   { where: { name: { contains: 'cafe no. 1' } }, orderBy: 'name', collate: 'de', limit: 5 },

@@ -1,7 +1,6 @@
 import { onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import type { ClientOptions, Entry } from '../../../src/client.ts'
-import type { AnyClientOptions } from '../../../src/client/options.ts'
 import type { Server } from '../../../src/index.ts'
 import { LinkProxy } from '../../../src/testing.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -11,7 +10,7 @@ import { connected } from '../connected.ts'
 export const NOWHERE = '127.0.0.1:1'
 
 /** A device with one storage. `start` closes its client, and opens one at a node, or without any. */
-export function tablet(options: AnyClientOptions = {}) {
+export function tablet(options: ClientOptions = {}) {
   const directory = scratchDir()
   const line = { bytes: 0, longest: 0 }
   class Metered extends WebSocket {

@@ -3,12 +3,12 @@ import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
 import { Selector } from '../../../src/client/offline/replica/selector.ts'
 import { EntryTable } from '../../../src/client/offline/replica/table.ts'
-import type { ListOptions } from '../../../src/core/query/options.ts'
+import type { ListQuery } from '../../../src/core/query/options.ts'
 import { targetOf } from '../../../src/core/query/target.ts'
 import { runningNode } from '../../server/running.ts'
 import { tablet } from './tablet.ts'
 
-test.each<[string, ListOptions]>([
+test.each<[string, ListQuery]>([
   ['a sorted list', { where: { n: { gte: 0 } }, orderBy: 'n' }],
   ['a full window', { orderBy: 'n', limit: 1500 }],
 ])('a change in %s reads few of its entries', (_, options) => {

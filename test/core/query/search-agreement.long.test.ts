@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { ListOptions } from '../../../src/core/query/options.ts'
+import type { ListQuery } from '../../../src/core/query/options.ts'
 import { Spelling } from '../../../src/core/query/search-word.ts'
 import { untilOnline } from '../../client/connected.ts'
 import { tablet } from '../../client/offline/tablet.ts'
@@ -65,7 +65,7 @@ test('scans, indexes, watches and a device with pending writes follow one rule, 
   await untilOnline(device, false)
   const readers = [scan.state, indexed.state, device]
   const pathsOf = (entries?: readonly { path: string }[]) => entries?.map(({ path }) => path)
-  const matches = ({ search, where, orderBy }: ListOptions): string[] => {
+  const matches = ({ search, where, orderBy }: ListQuery): string[] => {
     const nOf = (path: string) => model.get(path)!['n'] as number
     const paths = ranked(model, search!).filter((path) => !where || nOf(path) === 1)
     return orderBy ? paths.sort().sort((a, b) => nOf(a) - nOf(b)) : paths

@@ -3,7 +3,7 @@ import { anonymous } from 'better-auth/plugins/anonymous'
 import type { createAuthClient as forReact } from 'better-auth/react'
 import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { followAccount } from '../../../src/account.ts'
-import type { Strict, TypedClient } from '../../../src/client.ts'
+import type { TypedClient } from '../../../src/client.ts'
 import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -177,7 +177,7 @@ test.each(['this version', '0.8.0'])(
 )
 
 test("the state has the type of the app's client, also with Better Auth's client for React", () => {
-  type Typed = TypedClient<Strict<{ 'notes/*': string }>>
+  type Typed = TypedClient<{ 'notes/*': string }>
   const clientOf = (auth: ReturnType<typeof forReact<object>>, client: Typed) =>
     followAccount(auth, () => client).state.client
   expectTypeOf(clientOf).returns.toEqualTypeOf<Typed | undefined>()
