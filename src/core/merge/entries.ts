@@ -8,7 +8,6 @@ import { assertPages, checksumOf, concatenated, NO_PAGES } from './encoding/page
 import { packFormat4, unpackFormat4 } from './format-4/codec.ts'
 import { withoutFormat4Duplicates } from './format-4/copies.ts'
 import { isSame } from './rule/changes.ts'
-import type { Ledger } from './rule/ledger.ts'
 import { isObject } from './rule/tree.ts'
 import { lastWrite, type Field } from './rule/writes.ts'
 import { lastWriteBeforeMigration } from './migration/derived.ts'
@@ -59,14 +58,11 @@ export function mergedEntry(path: string, version: Version, least: bigint, salt 
   )
 }
 
-/**
- * Converts an entry for a peer that knows no rows. It stays the same version, so that digests agree.
- * @param ledger the entry's ledger, if the caller has it
- */
-export function inFormat4(entry: Entry, ledger?: Ledger): Entry {
+/** Makes the copy that a node of format 4 has of an entry. It stays the same version, so that digests agree. */
+export function inFormat4(entry: Entry): Entry {
   if (entry.members === undefined || isFormat4(entry)) return entry
   if (isWaiting(entry)) return flatCopy(entry)
-  const members = packFormat4(versionIn(entry), timestampOf(entry), ledger)
+  const members = packFormat4(versionIn(entry), timestampOf(entry))
   return members === undefined ? flatCopy(entry) : { ...entry, members }
 }
 

@@ -53,11 +53,9 @@ export function lastAddition(tallies: readonly Tally[]): Field['added'] {
   return newestOf(tallies.map((tally) => ({ stamp: lastTimestamp(tally), author: tally.author })))
 }
 
-/**
- * Encodes a version in format 4. Returns undefined if a node of that format would refuse its size.
- * @param ledger the version's ledger, if the caller has it
- */
-export function packFormat4(version: Version, timestamp: bigint, ledger = ledgerIn(version.pages)) {
+/** Encodes a version in format 4. Returns undefined if a node of that format would refuse its size. */
+export function packFormat4(version: Version, timestamp: bigint) {
+  const ledger = ledgerIn(version.pages)
   const detailed = packWithSteps(version, timestamp, 128, ledger)
   const bytes =
     detailed.length > BYTES.crowded ? packWithSteps(version, timestamp, 2, ledger) : detailed
