@@ -101,7 +101,7 @@ groups:
           summary: 'The clock of {{ $labels.peer }} is off by {{ $value | humanizeDuration }}.'
           description: Turn on time synchronisation there.
 
-      # For peers that the rules above don't cover: Go nodes, and peers of a node of 0.1.0.
+      # For peers that the rules above don't cover: Go nodes.
       - alert: SkerryPeerBehind
         expr: |
           max by (instance, peer) (skerry_link_lag_seconds) > 3600
