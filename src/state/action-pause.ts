@@ -70,7 +70,7 @@ export class ActionPause {
 
   /** Ends the pause of a restore for good. */
   async resume(): Promise<void> {
-    await this.#store.saveNotes([{ name: RECORD.actionsPausedAt }], 'any server')
+    await this.#store.saveNotes([{ name: RECORD.actionsPausedAt }])
     this.#isStored = false
   }
 }

@@ -57,7 +57,7 @@ class Follower {
       await this.#follow(client, { once: true })
       const entries = await office.state.list(this.#glob)
       // Late deliveries and expiries may still arrive.
-      if (seq !== office.store.seq || office.store.isDeleting!(this.#glob)) seq = undefined
+      if (seq !== office.store.seq || office.store.isDeleting(this.#glob)) seq = undefined
       else expect(this.#copy).toEqual(new Map(entries.map(({ path, data }) => [path, data])))
     }
     this.hoursBehind = 0

@@ -135,7 +135,7 @@ describe('each way to write', () => {
     ] as [ServerOptions, RegExp][]) {
       const { node, caller } = await (await shop(options))('admin')
       const { seq } = node.store
-      const timestamp = node.store.readNow!(PATH)!.updated
+      const timestamp = node.store.readNow(PATH)!.updated
       const since = new Date(Number(timestamp / 1_000_000n))
         .toISOString()
         .replace('Z', `${String(timestamp).slice(-6)}Z`)

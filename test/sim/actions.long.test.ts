@@ -8,7 +8,7 @@ import { expectFoundOut } from './seeds.ts'
 function altering(alter: (write: Write) => Write) {
   const write = (store: Store, writes: readonly Write[]) => store.write(writes.map(alter))
   return actionsScenario({
-    state: (options) => ({ ...options, store: override(options.store as Store, { write }) }),
+    state: (options) => ({ ...options, store: override(options.store, { write }) }),
   })
 }
 

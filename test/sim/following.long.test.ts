@@ -9,7 +9,7 @@ import { expectFoundOut, shareOfSeeds } from './seeds.ts'
 shareOfSeeds([following])
 
 const feedOn = (broken: (store: Store) => Store): Partial<ClusterPlan> => ({
-  state: (options) => ({ ...options, store: broken(options.store as Store) }),
+  state: (options) => ({ ...options, store: broken(options.store) }),
 })
 
 const forgetsPurges = (store: Store) =>

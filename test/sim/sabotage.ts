@@ -183,7 +183,7 @@ const neverRedials: Partial<ClusterPlan> = {
 function withStateStore(methods: Overrides): Partial<ClusterPlan> {
   // In the simulator, the data API always gets a complete `Store`.
   return {
-    state: (options) => ({ ...options, store: override(options.store as Store, methods) }),
+    state: (options) => ({ ...options, store: override(options.store, methods) }),
   }
 }
 
@@ -224,7 +224,7 @@ const keepsDiskTimeout: NonNullable<NodePlan['open']> = (engine, env, options) =
 /** Defect: a backup keeps its disk scan open after its reader has left. */
 const leaksBackupScan = replaced({
   backup: (store): AsyncIterable<Uint8Array> => {
-    const frames = store.backup!()[Symbol.asyncIterator]()
+    const frames = store.backup()[Symbol.asyncIterator]()
     return { [Symbol.asyncIterator]: () => ({ next: () => frames.next() }) }
   },
 })

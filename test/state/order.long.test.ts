@@ -15,7 +15,7 @@ const WAYS: Record<string, (state: State, parent: string) => Promise<unknown>> =
   'write with a commit level': (state, parent) =>
     state.perform({ op: 'set', path: `${parent}/old`, data: '1' }, { commit: 'ONE' }),
   restore: (state, parent) =>
-    state.restore(`${parent}/old`, state.versionOf(state.parts.store.readNow!(`${parent}/old`)!)),
+    state.restore(`${parent}/old`, state.versionOf(state.parts.store.readNow(`${parent}/old`)!)),
   delivery: (state, parent) =>
     state.deliver(parent.repeat(32), [
       { kind: 'set', path: `${parent}/old`, data: '1', stamp: state.parts.store.time() + 1000n },

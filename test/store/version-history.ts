@@ -26,10 +26,10 @@ export function open(history: Record<string, number>, opened: Opened = {}): Prom
 
 /** Reads the history of a path, newest first, page by page. */
 export async function history(store: Store, path: string): Promise<KeptVersion[]> {
-  let page = await store.history!(path, { limit: 3 })
+  let page = await store.history(path, { limit: 3 })
   const versions = [...page.versions]
   while (page.next !== undefined) {
-    page = await store.history!(path, { limit: 3, before: page.next })
+    page = await store.history(path, { limit: 3, before: page.next })
     versions.push(...page.versions)
   }
   return versions
@@ -51,7 +51,7 @@ export async function leftOver(engine: Engine): Promise<string[]> {
 }
 
 export async function present(store: Store, path: string): Promise<string | null | undefined> {
-  return (await store.history!(path, { limit: 1 })).current?.data
+  return (await store.history(path, { limit: 1 })).current?.data
 }
 
 /** A rule that lets every tombstone go. */

@@ -79,7 +79,7 @@ export class LostKeys {
     this.areLost = areLost
     this.#hasKeys = hasKeys
     if (saved !== (hasKeys ? life : ''))
-      await store.saveNotes([{ name, ...(hasKeys && { value: Buffer.from(life) }) }], 'any server')
+      await store.saveNotes([{ name, ...(hasKeys && { value: Buffer.from(life) }) }])
     this.#checked = checked
   }
 }

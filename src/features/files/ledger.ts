@@ -153,7 +153,7 @@ export class Ledger {
   async save(facts: readonly Fact[], dropped: readonly Fact[] = []): Promise<void> {
     if (facts.length + dropped.length === 0) return
     const removals = dropped.map((fact) => ({ name: this.nameOf(fact) }))
-    await this.#store.saveNotes([...removals, ...this.notesOf(facts)], 'any server')
+    await this.#store.saveNotes([...removals, ...this.notesOf(facts)])
     this.saved(facts, dropped)
   }
 

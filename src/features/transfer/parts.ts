@@ -127,7 +127,7 @@ export class Imports {
   }
 
   #save(records: readonly MetadataRecord[]): Promise<void> {
-    return this.#store.saveNotes(records, 'any server')
+    return this.#store.saveNotes(records)
   }
 
   async #finish(parts: Parts, by: Writer | undefined): Promise<number> {

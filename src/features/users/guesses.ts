@@ -91,12 +91,12 @@ export class Guesses {
     const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
     if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
     this.#users.set(name, failures)
-    await this.#store.saveNotes([recordOf(RECORD.signInFailures + name, failures)], 'any server')
+    await this.#store.saveNotes([recordOf(RECORD.signInFailures + name, failures)])
   }
 
   async succeeded({ name }: Guess): Promise<void> {
     if (this.#users.delete(name))
-      await this.#store.saveNotes([{ name: RECORD.signInFailures + name }], 'any server')
+      await this.#store.saveNotes([{ name: RECORD.signInFailures + name }])
   }
 
   #failuresOf({ name, password }: Guess): Failures | undefined {

@@ -47,7 +47,7 @@ export class MessageIds {
     return this.#inTurn(async () => {
       const stored = await readMetadata(this.#store, name)
       if (stored) return readCount(unpack(stored), name)
-      await this.#store.saveNotes([{ name, value: pack(initial) }], 'any server')
+      await this.#store.saveNotes([{ name, value: pack(initial) }])
       return initial
     })
   }

@@ -111,7 +111,7 @@ export class StoredPosition {
 
   #write({ path, cursor, gap }: Position): Promise<void> {
     const value = pack([path, cursor, gap ?? null])
-    return this.#store.saveNotes([{ name: this.#name, value }], 'any server')
+    return this.#store.saveNotes([{ name: this.#name, value }])
   }
 }
 

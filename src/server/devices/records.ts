@@ -133,7 +133,7 @@ export class DeviceRecords {
         return { name, value: pack(JSON.stringify({ ...row?.owner, lastSeenMs })) }
       })
       try {
-        await this.#store.saveNotes(records, 'any server')
+        await this.#store.saveNotes(records)
       } catch (error) {
         for (const key of keys) this.#unsaved.add(key)
         throw error

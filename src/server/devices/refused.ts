@@ -156,7 +156,7 @@ export class RefusedWrites {
       if (json !== (before && unpack(before)))
         records.push({ name, ...(json && { value: pack(json) }) })
     }
-    if (records.length > 0) await this.#store.saveNotes(records, 'any server')
+    if (records.length > 0) await this.#store.saveNotes(records)
     for (const device of devices) {
       if (device === report?.device) this.#stored.set(device, report)
       else this.#stored.delete(device)

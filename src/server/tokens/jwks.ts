@@ -146,7 +146,7 @@ export class RemoteKeys {
     const text = this.#text
     if (!this.#store || text === undefined || text === this.#savedText || this.#closed) return
     try {
-      await this.#store.saveNotes([{ name: RECORD.jwks, value: Buffer.from(text) }], 'any server')
+      await this.#store.saveNotes([{ name: RECORD.jwks, value: Buffer.from(text) }])
       this.#savedText = text
     } catch (error) {
       this.#logger.warn(

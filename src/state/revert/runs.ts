@@ -56,7 +56,7 @@ export async function saveRun(
     run.isInterrupted,
   ])
   const dropped = stored.slice(0, 1 - MAX_RUNS).map((old) => ({ name: nameOf(old) }))
-  await store.saveNotes([...dropped, { name: nameOf(run), value }], 'any server')
+  await store.saveNotes([...dropped, { name: nameOf(run), value }])
 }
 
 function nameOf({ beganAt }: StoredRun): string {

@@ -17,7 +17,7 @@ type Arrival = readonly [seq: number, timeMs: number]
 /** Makes tombstones wait for consumers from now on. Until then, nobody has a cursor that could miss one. */
 export async function markFollowed(store: Store): Promise<void> {
   if (!(await isFollowed(store)))
-    await store.saveNotes([{ name: RECORD.feedFollowed, value: pack(true) }], 'any server')
+    await store.saveNotes([{ name: RECORD.feedFollowed, value: pack(true) }])
 }
 
 async function isFollowed(store: Store): Promise<boolean> {

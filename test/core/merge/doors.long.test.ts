@@ -200,7 +200,7 @@ test('a delete keeps the name of its author when a later patch loses to it', asy
   await north.state.text.perform({ op: 'patch', path: PATH, data: '{"cents":1}', by: by('ada') })
   cutter.mend()
   for (const { state, store } of [office, north]) {
-    const current = async () => (await store.history!(PATH, { limit: 1 })).current
+    const current = async () => (await store.history(PATH, { limit: 1 })).current
     await expect.poll(current).toMatchObject({ data: null, by: 'boss', members: {} })
     const { versions } = await state.text.history(PATH)
     expect(versions[0]).toMatchObject({ writer: 'office', entry: { by: 'boss' } })

@@ -54,11 +54,11 @@ test('a shop of 0.8.0 takes a revert and a stocktake', async () => {
   await state.add(PATH, SALE)
   await state.patch(PATH, { left: 7 })
   await inStep([shop], { ...LAMP, left: 7 })
-  const since = store.nextStamp!()
+  const since = store.nextStamp()
   await state.set(PATH, { price: 0 })
   await state.delete('stock/rug')
   await state.set('stock/typo', {})
-  const mistake = { since, until: store.nextStamp!() }
+  const mistake = { since, until: store.nextStamp() }
   const paths = async () => (await shop.state.list('stock/*')).map(({ path }) => path).sort()
   await expect.poll(paths).toEqual([PATH, 'stock/typo'])
   await state.add(PATH, SALE)

@@ -68,7 +68,7 @@ test('a code that 0.7.0 has stored readable still works', async () => {
   await askForCode(ada)
   const { name } = (await app.node.store.notes('secret/accounts/'))[0]!
   const row = { ...(JSON.parse(await storedText(app)) as object), value: '123456:0' }
-  await app.node.store.changeNotes!(() => [{ name, value: Buffer.from(JSON.stringify(row)) }])
+  await app.node.store.changeNotes(() => [{ name, value: Buffer.from(JSON.stringify(row)) }])
   expect(await tryCode(ada, '123456')).toBe(200)
 })
 

@@ -27,9 +27,7 @@ test('deleteTree deletes a path and all below it, with history and files, whatev
   const hasPhoto = () =>
     readdirSync(data, { recursive: true }).join().includes(photo.$file.slice(-20))
   const versionsOf = (some: string[]) =>
-    Promise.all(
-      some.map(async (path) => (await store.history!(path, { limit: 9 })).versions.length),
-    )
+    Promise.all(some.map(async (path) => (await store.history(path, { limit: 9 })).versions.length))
   expect(hasPhoto()).toBe(true)
 
   await ada.must('delete-user', { password: PASSWORD })

@@ -140,7 +140,7 @@ test('a suspension also ends a session that was committed just before it', async
 test('a session that a server of 0.7.0 has left to a suspended user gives no access', async () => {
   const app = await startApp()
   const ada = await signUp(app, 'ada')
-  await app.node.store.changeNotes!(() => [recordOf(SUSPENSIONS, ada.id, { id: ada.id })])
+  await app.node.store.changeNotes(() => [recordOf(SUSPENSIONS, ada.id, { id: ada.id })])
   expect(await ada.write()).toBe(401)
 })
 

@@ -14,7 +14,7 @@ async function storeWith(ids: readonly string[]) {
 
 test.each([2, 6])('a load of %i chunks parses each before it reads the next', async (chunks) => {
   const store = await storeWith(Array.from({ length: chunks * SCAN_CHUNK }, (_, n) => `u${n}`))
-  const scan = store.scanNotes!.bind(store)
+  const scan = store.scanNotes.bind(store)
   const unparsed = new Set<string>()
   let most = 0
   store.scanNotes = async function* (prefix) {
@@ -46,10 +46,10 @@ test('a reload shows its differences at once, and keeps the commits made meanwhi
     Object.fromEntries(Array.from(tables.of('user').rows, ([id, row]) => [id, row['name']]))
   // The listener does not hear of these, as after a lost connection to a shared store.
   await store.saveNotes([user('changed', 'Bob'), recordOf('user', 'gone'), user('new')])
-  const scan = store.scanNotes!.bind(store)
+  const scan = store.scanNotes.bind(store)
   store.scanNotes = async function* (prefix) {
     for await (const chunk of scan(prefix)) {
-      await store.changeNotes!(() => [user('changed late', 'Cy'), recordOf('user', 'gone late')])
+      await store.changeNotes(() => [user('changed late', 'Cy'), recordOf('user', 'gone late')])
       yield chunk
       expect(names()).toEqual({ same: 'Ada', changed: 'Ada', gone: 'Ada', 'changed late': 'Cy' })
     }

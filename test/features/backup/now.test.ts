@@ -17,7 +17,7 @@ const failure = (code: number, text: string) => ({
 
 /** Makes the next backup wait once it has read the store, until `resume` is called. */
 function pauseNextRun({ server: { store } }: ScheduledNode) {
-  const backup = store.backup!.bind(store)
+  const backup = store.backup.bind(store)
   const pause = { resume: undefined as (() => void) | undefined }
   const runs = vi.spyOn(store, 'backup').mockImplementationOnce(async function* () {
     yield* backup()

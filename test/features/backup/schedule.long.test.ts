@@ -62,7 +62,7 @@ test('a run that hangs is overdue, none overlaps it, and a shutdown removes its 
   const node = await new ScheduledNode().start({ keep: 1 })
   const [first, { store }] = [await node.next(), node.server]
   let release!: () => void
-  const [held, bytes] = [new Promise<void>((resolve) => (release = resolve)), store.backup!()]
+  const [held, bytes] = [new Promise<void>((resolve) => (release = resolve)), store.backup()]
   const backup = vi.spyOn(store, 'backup').mockImplementation(async function* () {
     await held
     yield* bytes

@@ -13,7 +13,7 @@ async function depot() {
     kind,
     path: PATH,
     data: JSON.stringify(data),
-    stamp: store.nextStamp!(),
+    stamp: store.nextStamp(),
   })
   const deliver = (writes: ClientWrite[], client = 'c') =>
     state.text.deliver(client.repeat(32), writes)

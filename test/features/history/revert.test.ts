@@ -349,7 +349,7 @@ test('read filters hide paths and fields from the report, and write filters appl
   expect(JSON.parse(stdout)).toMatchObject({
     paths: [{ path: PATH, fields: ['price'], numbers: ['price'] }],
   })
-  expect(JSON.parse(node.store.readNow!(PATH)!.data!)).toEqual({ ...LAMP, revision: 5 })
+  expect(JSON.parse(node.store.readNow(PATH)!.data!)).toEqual({ ...LAMP, revision: 5 })
   expect((await run(command())).stdout).toContain('No change')
 })
 

@@ -83,7 +83,7 @@ test(
   async () => {
     const { office, shop } = await withPermissions(['read'], { keys: ['sales/*'] })
     await says(office, WELL)
-    Object.defineProperty(office.store.disk!.damage, 'lost', { value: 'wages/ada is gone' })
+    Object.defineProperty(office.store.disk.damage, 'lost', { value: 'wages/ada is gone' })
     expect(await check(shop)).toContain('office has lost acknowledged writes.\n')
     expect(JSON.stringify(shop.status())).not.toContain('wages/ada is gone')
   },

@@ -30,7 +30,7 @@ test('a stocktake sets its column, also where the number is the same, but for em
     kind: 'add',
     path: 'articles/1',
     data: '{"left":-1}',
-    stamp: store.nextStamp!(),
+    stamp: store.nextStamp(),
   } as const
   await run(command('id;left;name\n1;9;\n2;;\n', '--update', '--stocktake', 'Left'))
   await state.text.deliver('c'.repeat(32), [sale])
@@ -45,7 +45,7 @@ test('a stocktake that confirms a number holds where no sale has arrived yet', a
     kind: 'add',
     path: 'articles/2',
     data: '{"left":-1}',
-    stamp: store.nextStamp!(),
+    stamp: store.nextStamp(),
   } as const
   await run(command('[{"id":2,"left":30}]', '--update', '--stocktake', 'left'))
   await state.text.deliver('c'.repeat(32), [sale])
@@ -205,7 +205,7 @@ test.each(['set', 'import', 'peer', 'device'])(
       await peer.state.set(path, counted)
     }
     if (way === 'device') {
-      const stamp = store.nextStamp!()
+      const stamp = store.nextStamp()
       await state.patch(path, { name: 'Lamp' })
       await state.text.deliver('c'.repeat(32), [{ kind: 'set', path, data, stamp }])
     }
@@ -223,7 +223,7 @@ test.each(['set', 'import', 'peer', 'device'])(
 
 test('a stocktake that arrives late does not end the counter of a newer entry', async () => {
   const { state, store, command } = await shop()
-  const late = { path: 'articles/1', data: JSON.stringify(LAMP), stamp: store.nextStamp!() }
+  const late = { path: 'articles/1', data: JSON.stringify(LAMP), stamp: store.nextStamp() }
   await state.set('articles/3', { id: 3, left: 9 })
   await state.add('articles/3', { left: -1 })
   await state.set('articles/3', { id: 3, left: 7 })
@@ -434,7 +434,7 @@ test.each([
   await away.store.merge([(await store.read(path))!], { peer: store.nodeId })
   await away.state.batch([{ op: 'patch', path, data, form: 'merge-patch' }])
   const late = (await away.store.read(path))!
-  await expect.poll(() => store.nextStamp!()).toBeGreaterThan(late.updated)
+  await expect.poll(() => store.nextStamp()).toBeGreaterThan(late.updated)
   await state.patch(path, { name: 'Light' })
   const table = await editedExport(url, 'a.csv')
   await store.merge([late], { peer: away.store.nodeId })

@@ -13,7 +13,7 @@ describe('a backup', () => {
   ])('is not written if it %s', async (why, names) => {
     const { store } = await runningNode()
     const folder = await directory()
-    const parts = names.map((name) => [name, store.backup!()] as const)
+    const parts = names.map((name) => [name, store.backup()] as const)
     await expect(writeBackup(folder, joinedBackup(parts))).rejects.toThrow(why)
     await expect(readFile(`${folder}/backup.json`)).rejects.toThrow(/ENOENT/)
   })
@@ -28,7 +28,7 @@ describe('a backup', () => {
     async (change) => {
       const { store } = await runningNode()
       const folder = await directory()
-      const manifest = await writeBackup(folder, store.backup!())
+      const manifest = await writeBackup(folder, store.backup())
       await writeFile(`${folder}/backup.json`, JSON.stringify({ ...manifest, ...change }))
       await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(
         /has a format that this version can't read/,

@@ -55,7 +55,7 @@ export class MissingBackups {
     if (record === this.#recorded) return
     this.#recorded = record
     const notes = [{ name: RECORD.backupFolder, value: Buffer.from(record) }]
-    store.saveNotes(notes, 'any server').catch((error: unknown) => {
+    store.saveNotes(notes).catch((error: unknown) => {
       this.#recorded = undefined
       options.logger?.warn({ err: error }, 'the folder of the backups could not be recorded')
     })

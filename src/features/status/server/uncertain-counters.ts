@@ -46,10 +46,7 @@ export class UncertainCounters {
     for (const [path, after] of latest) isChanged = this.#note(path, after) || isChanged
     if (!isChanged) return
     this.#store
-      .saveNotes(
-        [{ name: RECORD.uncertainCounters, value: pack([...this.#named.keys()]) }],
-        'any server',
-      )
+      .saveNotes([{ name: RECORD.uncertainCounters, value: pack([...this.#named.keys()]) }])
       .catch((err: unknown) =>
         this.#logger.warn({ err }, 'the uncertain counters could not be recorded'),
       )

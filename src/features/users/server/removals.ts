@@ -91,6 +91,6 @@ export class Removals {
 
   async #save(known: KnownIds): Promise<void> {
     const removed = known.removed.slice(-MAX_REMOVED_IDS)
-    await this.#store.saveNotes([recordOf(RECORD.userIds, { ...known, removed })], 'any server')
+    await this.#store.saveNotes([recordOf(RECORD.userIds, { ...known, removed })])
   }
 }

@@ -41,8 +41,7 @@ export class Revision {
       // A backup may be restored under another id, with another token file.
       const name = RECORD.tokenFileRevision + this.#store.nodeId
       const stored = (await readRecord<number>(this.#store, name)) ?? 0
-      if (stored < this.#highest)
-        return this.#store.saveNotes([recordOf(name, this.#highest)], 'any server')
+      if (stored < this.#highest) return this.#store.saveNotes([recordOf(name, this.#highest)])
       if (stored === this.#highest) return
       // Another server may have just edited the shared file.
       await this.#authentication.refresh()

@@ -107,7 +107,7 @@ export class Signer {
   async #save(kid: string): Promise<void> {
     const { store } = this.#context
     if ((await readRecord<string>(store, RECORD.signingKey + kid)) !== undefined) return
-    await store.saveNotes([recordOf(RECORD.signingKey + kid, this.#keys.get(kid))], 'any server')
+    await store.saveNotes([recordOf(RECORD.signingKey + kid, this.#keys.get(kid))])
   }
 
   #keyOf(kid: string, passwordHash: string): Uint8Array {

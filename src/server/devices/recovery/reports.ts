@@ -85,7 +85,7 @@ export class DeviceReports {
       ]
       const before = await readMetadata(this.#store, name)
       if (json !== (before && unpack(before)))
-        await this.#store.saveNotes([{ name, ...(json && { value: pack(json) }) }], 'any server')
+        await this.#store.saveNotes([{ name, ...(json && { value: pack(json) }) }])
     })
   }
 
@@ -101,10 +101,7 @@ export class DeviceReports {
       const runs = reports.flatMap((report) => report.runs).filter((run) => run !== this.#store.run)
       const all = [...new Set([...(await this.droppedRuns()), ...runs])].slice(-MAX_DROPPED_RUNS)
       const removed = reports.map(({ device }) => ({ name: RECORD.deviceCopies + device }))
-      await this.#store.saveNotes(
-        [{ name: RECORD.droppedRuns, value: pack(all) }, ...removed],
-        'any server',
-      )
+      await this.#store.saveNotes([{ name: RECORD.droppedRuns, value: pack(all) }, ...removed])
       for (const { device } of reports) this.byDevice.delete(device)
     })
   }

@@ -21,5 +21,5 @@ export async function addSource(store: Store, start: string, position: NodePosit
   const sources = new Map(await readSources(store))
   if (position.seq <= (sources.get(start)?.seq ?? -1)) return
   const value = pack(JSON.stringify([...sources.set(start, position)].slice(-SOURCES_KEPT)))
-  await store.saveNotes([{ name: RECORD.recoveredFrom, value }], 'any server')
+  await store.saveNotes([{ name: RECORD.recoveredFrom, value }])
 }

@@ -115,7 +115,7 @@ export class Starts {
   save(): void {
     this.#isUsed = true
     this.#saving ??= this.#store
-      .saveNotes([{ name: RECORD.starts, value: pack(JSON.stringify(this.#starts)) }], 'any server')
+      .saveNotes([{ name: RECORD.starts, value: pack(JSON.stringify(this.#starts)) }])
       .catch((error: unknown) => {
         this.#saving = undefined
         this.#failed(error)

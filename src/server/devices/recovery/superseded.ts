@@ -49,7 +49,7 @@ export class SupersededVersions {
         name,
         value: pack(JSON.stringify(rows)),
       }))
-      await this.#store.saveNotes(records, 'any server')
+      await this.#store.saveNotes(records)
     })
   }
 

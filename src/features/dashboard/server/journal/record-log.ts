@@ -93,7 +93,7 @@ export class RecordLog<T> {
         return [key, this.#records.get(key)] as const
       })
       const records = batch.map(([key, record]) => this.#recordOf(key, record))
-      await this.#store.saveNotes(records, this.#serverId ? 'any server' : undefined)
+      await this.#store.saveNotes(records)
       for (const [key, record] of batch) {
         if (this.#records.get(key) === record) this.#unsaved.delete(key)
         if (record === undefined) this.#stored.delete(key)
