@@ -1,7 +1,5 @@
 import { anonymous } from 'better-auth/plugins/anonymous'
-import { Gauge, Registry } from 'prom-client'
 import { expect, test } from 'vitest'
-import { addAccountMetrics } from '../../../src/features/accounts/server/metrics.ts'
 import { account } from './commands.ts'
 import { signUp, startApp, Visitor } from './scene.ts'
 
@@ -26,14 +24,3 @@ test('the metrics count accounts by state, and name no user', async () => {
   ])
 })
 
-test("a program's own metric of the same name stays, whether it comes first or last", async () => {
-  const own = (registry: Registry) =>
-    new Gauge({ name: 'skerry_accounts', help: 'Mine.', registers: [registry] })
-  const { metrics } = (await startApp()).node
-  const last = own(metrics)
-  expect(metrics.getSingleMetric('skerry_accounts')).toBe(last)
-  const registry = new Registry()
-  const first = own(registry)
-  addAccountMetrics(registry, {} as never)
-  expect(registry.getSingleMetric('skerry_accounts')).toBe(first)
-})

@@ -17,16 +17,13 @@ export function addAccountMetrics(registry: Registry, { directory, limits, clean
     fill: (gauge: Gauge) => void,
     labelNames: string[] = [],
   ) => {
-    // A program of 0.7.0 may have its own metric under this name.
-    if (registry.getSingleMetric(name)) return
     const gauge: Gauge = new Gauge({
       name,
       help,
       labelNames,
-      registers: [],
+      registers: [registry],
       collect: () => fill(gauge),
     })
-    registry.registerMetric(gauge)
   }
   add(
     'skerry_accounts',
