@@ -4,15 +4,13 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
-import { redisStore } from '../../src/redis.ts'
-import { run } from '../cli/command.ts'
+import { run, scratchDir } from '../cli/command.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { freePort } from '../support/free-port.ts'
 import { whyMissing } from '../support/packages.ts'
-import { whyNoRedis } from '../support/redis-server.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { Line } from './line.ts'
-import { prometheus, redisWithSentinels } from './services.ts'
+import { prometheus } from './services.ts'
 
 // Plays an operator's day in about five minutes, and prints its log and alerts for review: `npm run day`.
 
@@ -79,17 +77,13 @@ async function inStep(from: Server, to: Server): Promise<void> {
 }
 
 test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) => {
-  const why = whyNoRedis() ?? whyMissing('prometheus')
+  const why = whyMissing('prometheus')
   if (why) context.skip(why)
   const disk = smallDisk(128) ?? context.skip('no file system may be mounted here')
   const ports = { office: await freePort(), shop: await freePort() }
-  const [redis, alerts, old] = await Promise.all([
-    redisWithSentinels(),
-    prometheus(ports),
-    releasedBuild('abd2df5e'),
-  ])
-  const store = redisStore(redis.address)
-  const office = await start(createServer, { id: 'office', port: ports.office, store })
+  const alerts = await prometheus(ports)
+  const old = await releasedBuild('abd2df5e')
+  const office = await start(createServer, { id: 'office', port: ports.office, data: scratchDir() })
   const line = await Line.to(office.url)
   const atShop = { id: 'shop', port: ports.shop, data: join(disk, 'data'), leader: line.url }
   /** Waits until exactly these alerts fire, and prints them beside the check. */
@@ -120,13 +114,6 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
   const makeRoom = fillUp(disk)
   await look('SkerryLinkFlapping', 'SkerryDiskRefusesWrites').finally(makeRoom)
   await inStep(shop, office)
-
-  say("== The office's Redis fails over")
-  const { epoch } = office.status()
-  await redis.failOver()
-  await expect.poll(() => office.status().epoch, PATIENCE).not.toBe(epoch)
-  await inStep(office, shop)
-  await look('SkerryLinkFlapping')
 
   say('== The shop goes back to 0.8.0')
   await shop.close()

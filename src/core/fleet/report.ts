@@ -29,8 +29,8 @@ export interface DiskReport {
   readonly damaged?: number | undefined
   /** The usage of a nearly full disk in bytes, by category such as `files`, largest first. */
   readonly filledBy?: readonly (readonly [what: string, bytes: number])[] | undefined
-  /** Set if the data is on Redis instead of a disk. */
-  readonly medium?: 'redis' | 'postgres'
+  /** Set if the data is on PostgreSQL instead of a disk. */
+  readonly medium?: 'postgres'
 }
 
 /** The migration of one path or glob at one node. */
@@ -194,7 +194,7 @@ function diskIn(disk: Fields): DiskReport {
       const { 0: what, 1: bytes } = fieldsOf(each)
       return [textIn(what) ?? '', numberIn(bytes) ?? 0] as const
     }),
-    ...((medium === 'redis' || medium === 'postgres') && { medium }),
+    ...(medium === 'postgres' && { medium }),
   }
 }
 

@@ -83,8 +83,8 @@ export function diagnoseServer(facts: ServerFacts, report: DiskReport | undefine
 /**
  * Reports a disk that neither finishes a commit nor fails it. The node refuses nothing then, since it may be just slow.
  */
-export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagnosis {
-  const { waitedMs = 0, trouble, medium } = disk ?? {}
+export function diagnoseDisk(node: string, disk: DiskHealth): Diagnosis {
+  const { waitedMs, trouble, medium } = disk
   if (waitedMs < HANGING_MS || trouble !== undefined) return {}
   const finding: Finding = {
     ...{ kind: 'disk-failed', urgency: 'now', node, action: 'What to check' },
@@ -98,8 +98,8 @@ export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagno
 /**
  * Reports a read transaction of another program that has been open for so long that the write-ahead log is too large.
  */
-export function diagnoseReaders(node: string, disk: DiskHealth | undefined): Diagnosis {
-  const { pinnedLogBytes = 0 } = disk ?? {}
+export function diagnoseReaders(node: string, disk: DiskHealth): Diagnosis {
+  const { pinnedLogBytes = 0 } = disk
   if (pinnedLogBytes === 0) return {}
   const finding: Finding = {
     ...{ kind: 'long-reader', urgency: 'now', node },
@@ -111,7 +111,7 @@ export function diagnoseReaders(node: string, disk: DiskHealth | undefined): Dia
 }
 
 /** Reports a clock that was set back. Timestamps never fall, so they stay ahead until a link has them corrected. */
-export function diagnoseTimestamps(node: string, aheadMs = 0): Diagnosis {
+export function diagnoseTimestamps(node: string, aheadMs: number): Diagnosis {
   if (aheadMs === 0) return {}
   const finding: Finding = {
     ...{ kind: 'clock', urgency: 'now', node },

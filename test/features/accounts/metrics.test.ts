@@ -23,4 +23,3 @@ test('the metrics count accounts by state, and name no user', async () => {
     'skerry_accounts_pending_deletions 1',
   ])
 })
-

@@ -35,9 +35,6 @@ const pivotLeader = (count: number) => ({
   unshared: [],
   keys: [{ undeliverable: { count } }],
 })
-const redis = (state: string) => ({
-  fleet: [report('n', [], { disk: { state, medium: 'redis' } })],
-})
 
 test.each<[more: object, sync: object, items: object[]]>([
   [
@@ -86,8 +83,6 @@ test.each<[more: object, sync: object, items: object[]]>([
     {},
     [{ advice: containing('It is filled by files (30.0 GB) and events (2 MB). Free') }],
   ],
-  [redis('full'), {}, [{ advice: containing('maxmemory') }]],
-  [redis('failed'), {}, [{ advice: containing('log') }]],
   [
     { accessErrors: ['first', 'second'] },
     {},

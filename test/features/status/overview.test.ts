@@ -24,9 +24,6 @@ function judged(more: Partial<Sketch>, sync: Partial<Sketch['sync']> = {}) {
   return verdictOf(diagnosed(status), String)
 }
 
-const redis = (state: 'full' | 'failed') => ({
-  fleet: [report('n', [], { disk: { state, medium: 'redis' } })],
-})
 const index = (state: string) => ({
   pattern: 'a/*',
   state,
@@ -38,8 +35,6 @@ const bounded = { peer: 'a', bounded: true as const, keys: ['a/1'] }
 
 test.each<[Partial<Sketch>, Partial<Sketch['sync']>, string[]]>([
   [{ ready: false, disk: 'full', space: { freeBytes: 0, usedBytes: 9 } }, {}, []],
-  [redis('full'), {}, ['disk-full: has a Redis that is out of memory']],
-  [redis('failed'), {}, ['disk-failed: has a Redis that may lose data']],
   [{}, { peers: [{ peer: 'a', linked: false, forgotten: true, sinceMs: 0, recentLosses: 9 }] }, []],
   [
     {},
@@ -129,7 +124,7 @@ test('only the fields of a report that have the right type are used', () => {
     url: 'javascript:1',
     version: 'v'.repeat(65),
     peers,
-    disk: { state: 'failed', medium: 'redis' },
+    disk: { state: 'failed', medium: 'postgres' },
   }
   expect(readReport(JSON.stringify(given).replace('"MANY"', '1e999'))).toEqual({
     ...{ id: 'n', madeMs: NOW, version: 'v'.repeat(64), disk: given.disk },

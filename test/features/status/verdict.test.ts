@@ -67,8 +67,10 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   ],
   [
     'lost writes',
-    withSync({}, { lostWrites: 'Redis was emptied' }),
-    ['now lost-writes: office has lost acknowledged writes: Redis was emptied. [What to do]'],
+    withSync({}, { lostWrites: 'the database was emptied' }),
+    [
+      'now lost-writes: office has lost acknowledged writes: the database was emptied. [What to do]',
+    ],
   ],
   ['a gigabyte left', withSync({}, { space: { freeBytes: 1e9, usedBytes: 1e12 } }), []],
   ['a tenth left', withSync({}, { space: { freeBytes: 1e7, usedBytes: 9e7 } }), []],
