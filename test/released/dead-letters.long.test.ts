@@ -18,6 +18,11 @@ interface Billing {
   readonly secretFile: string
 }
 
+interface Batch {
+  readonly run: number
+  readonly events: readonly { event: { n: number } }[]
+}
+
 async function startMeters(billing: Billing): Promise<Server> {
   const data = join(await unpack('meters'), 'data')
   const events = { replicationFactor: 1 }
@@ -47,7 +52,7 @@ async function startReceiver() {
   /** Each event that has arrived, as "number in run". */
   const received = () =>
     requests
-      .map(({ body }) => JSON.parse(body).data)
+      .map(({ body }) => (JSON.parse(body) as { data: Batch }).data)
       .flatMap(({ run, events }) => events.map(({ event }) => `${event.n} in ${run}`))
       .toSorted()
   return { billing: { url: hook.url, secretFile: hook.secretFile }, received }
@@ -91,12 +96,12 @@ test("a program's consumers keep their progress and their dead letters", async (
     node.events.status().stoppedConsumers?.find(({ name }) => name === 'mirror')
   await expect.poll(findStopped).toMatchObject({ lastDeadLetter: { key: keys[5] } })
 
-  const handled: number[] = []
-  node.events.consume('audit', ({ event }) => void handled.push(event.n), {
+  const handled: unknown[] = []
+  node.events.consume('audit', ({ event }) => void handled.push(event), {
     keepDeadLetters: true,
     deadLetter: () => undefined,
   })
-  await expect.poll(() => handled).toEqual([12, 13])
+  await expect.poll(() => handled).toMatchObject([{ n: 12 }, { n: 13 }])
   const { stdout } = await ask(node, 'dead-letters', 'audit')
   expect(keys.filter((key) => stdout.includes(key))).toEqual([keys[3]])
 })

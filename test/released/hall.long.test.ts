@@ -1,7 +1,7 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { connect } from '../../src/client.ts'
+import { type Action, connect } from '../../src/client.ts'
 import { createServer, type Server } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -15,10 +15,10 @@ import { CENTURY_MS, dataAt, listening } from './stored.ts'
 const DAY_MS = 86_400_000
 const PAUSED = { code: 'SKERRY_ACTIONS_PAUSED' }
 
-const book = {
+const book: Action<{ seat: string }> = {
   async run(read, { seat }, { principal, refuse }) {
     if (await read.get(`seats/${seat}`)) return refuse(`${seat} is taken`)
-    const [last] = await read.list('seats/*', { orderBy: 'ticket:desc', limit: 1 })
+    const [last] = await read.list<{ ticket: number }>('seats/*', { orderBy: 'ticket:desc', limit: 1 })
     const ticket = (last?.data.ticket ?? 0) + 1
     return [
       { op: 'set', path: `seats/${seat}`, data: { ticket, by: principal } },
@@ -28,7 +28,7 @@ const book = {
   },
 }
 
-const print = {
+const print: Action<{ name: string }> = {
   run: async (_read, { name }) => [{ op: 'set', path: `badges/${name}`, data: { printed: true } }],
 }
 

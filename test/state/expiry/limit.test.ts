@@ -163,12 +163,12 @@ function counting(
 
 test.each(['desc', 'asc'] as const)(
   'a limit finds the entries to remove without scanning again (%s)',
-  async (order) => {
+  async (keep) => {
     const node = await limited(new Loop(), 'a', {})
     const paths = Array.from({ length: 1000 }, (_, n) => `log/${String(n).padStart(4, '0')}`)
     await node.store.write(paths.map((path) => ({ path, decide: () => '1' })))
     const { store, shown } = counting(node.store)
-    const filters: Filters = { 'log/*': { limit: { count: 1000, order, maxAgeMs: 1_000_000 } } }
+    const filters: Filters = { 'log/*': { limit: { count: 1000, keep, maxAgeMs: 1_000_000 } } }
     const state = new State({ store, env: node.env, filters })
     onTestFinished(() => state.close())
     const log = { ...node, state }
