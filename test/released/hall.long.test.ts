@@ -18,7 +18,10 @@ const PAUSED = { code: 'SKERRY_ACTIONS_PAUSED' }
 const book: Action<{ seat: string }> = {
   async run(read, { seat }, { principal, refuse }) {
     if (await read.get(`seats/${seat}`)) return refuse(`${seat} is taken`)
-    const [last] = await read.list<{ ticket: number }>('seats/*', { orderBy: 'ticket:desc', limit: 1 })
+    const [last] = await read.list<{ ticket: number }>('seats/*', {
+      orderBy: 'ticket:desc',
+      limit: 1,
+    })
     const ticket = (last?.data.ticket ?? 0) + 1
     return [
       { op: 'set', path: `seats/${seat}`, data: { ticket, by: principal } },

@@ -161,7 +161,7 @@ function counting(
   return { store: counted, shown: () => shown, looks }
 }
 
-test.each(['desc', 'asc'] as const)(
+test.each(['newest', 'oldest'] as const)(
   'a limit finds the entries to remove without scanning again (%s)',
   async (keep) => {
     const node = await limited(new Loop(), 'a', {})
@@ -182,7 +182,7 @@ test.each(['desc', 'asc'] as const)(
     expect(shown()).toBe(1000)
     const kept = await pathsOf(log, 'log/*')
     const early = kept.filter((path) => path.length === 'log/0000'.length)
-    expect(early.length).toBe(order === 'asc' ? 999 + Number(kept.includes('log/0500')) : 700)
+    expect(early.length).toBe(keep === 'oldest' ? 999 + Number(kept.includes('log/0500')) : 700)
   },
 )
 
