@@ -29,7 +29,7 @@ const arrows: Record<string, readonly string[]> = {
   assembly: ['server', 'state', 'store', 'runtime', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
-  testing: ['client', 'cluster', 'store', 'core'],
+  testing: ['client', 'cluster', 'core'],
   door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...PARTS],
   // The commands stand above all that they use. `startup.long.test.ts` holds that each loads only what it needs.
   cli: ['sim', 'testing', 'door', 'assembly', 'server', 'store', 'runtime', 'core', ...PARTS],

@@ -1,6 +1,6 @@
 import { runThrough } from '../../src/core/backlog.ts'
 import { comparingEntries, EntryContents } from '../../src/state/live/contents.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { version } from '../store/suite/scene.ts'
 
 /** Returns the operations that the watchers of an entry get for a change of its data, as if that lay at `pointer`. */
 export function dataPatch(pointer: string, before: string, after: string): string[] {

@@ -13,7 +13,7 @@ import { comparingEntries, ListContents } from '../../src/state/live/contents.ts
 import { View } from '../../src/state/live/view.ts'
 import { Timeline } from '../../src/state/reads/timeline.ts'
 import { printLike } from '../../src/state/rules/exact.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { version } from '../store/suite/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
 import { members } from '../budget/node.ts'

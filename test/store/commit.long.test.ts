@@ -7,7 +7,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Commit, Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { feedAfter, put, seen, set, version } from '../../src/testing/store/scene.ts'
+import { feedAfter, put, seen, set, version } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 
 const HOUR_MS = 3_600_000

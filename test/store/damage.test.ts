@@ -5,7 +5,7 @@ import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { version } from './suite/scene.ts'
 
 /** A disk on which the record of one path is damaged until it is written again. */
 class DamagedEngine extends MemoryEngine {

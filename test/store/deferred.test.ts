@@ -3,7 +3,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { rangeDeleteOp } from '../../src/store/range-delete.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { dataAt, merge, put, version } from '../../src/testing/store/scene.ts'
+import { dataAt, merge, put, version } from './suite/scene.ts'
 import { passTime } from '../rules/time.ts'
 import { kept, open as openWithHistory } from './version-history.ts'
 

@@ -10,7 +10,7 @@ import {
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { put, version } from '../../src/testing/store/scene.ts'
+import { put, version } from './suite/scene.ts'
 
 const { hash } = new VirtualEnv(1)
 

@@ -16,7 +16,7 @@ import { acknowledgementKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { said } from '../../src/testing/store/scene.ts'
+import { said } from './suite/scene.ts'
 
 const env = new VirtualEnv(1)
 

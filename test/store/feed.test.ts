@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Feed } from '../../src/store/feed/feed.ts'
 import { MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { version } from './suite/scene.ts'
 
 function publish(feed: Feed, seq: number, path: string, data = '1'): void {
   const entry = version(path, seq, data)

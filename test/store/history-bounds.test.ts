@@ -7,7 +7,7 @@ import { allOf } from '../../src/store/engine.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { type CollectionRule, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
-import { merge, set, version } from '../../src/testing/store/scene.ts'
+import { merge, set, version } from './suite/scene.ts'
 import { directory } from '../server/directory.ts'
 import { kept, leftOver, open } from './version-history.ts'
 

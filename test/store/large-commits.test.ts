@@ -4,7 +4,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { type Commit, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { merge, put, set, version } from '../../src/testing/store/scene.ts'
+import { merge, put, set, version } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 
 const MEBI = 1024 * 1024

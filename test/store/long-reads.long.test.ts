@@ -4,7 +4,7 @@ import { machineEnv } from '../../src/server/machine/env.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
-import { put } from '../../src/testing/store/scene.ts'
+import { put } from './suite/scene.ts'
 import { directory } from '../server/directory.ts'
 
 const LONG = `"€${'x'.repeat(2_000_000)}"`

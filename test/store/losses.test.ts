@@ -6,7 +6,7 @@ import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { merge, set, version } from '../../src/testing/store/scene.ts'
+import { merge, set, version } from './suite/scene.ts'
 import { passTime } from '../rules/time.ts'
 import { GatedEngine } from './gate.ts'
 

@@ -1,6 +1,7 @@
 import { describe, test } from 'vitest'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { engineSuite, storeSuite } from '../../src/testing.ts'
+import { engineSuite } from './suite/engine.ts'
+import { storeSuite } from './suite/store.ts'
 import { memoryPlace } from './places.ts'
 import { walkSuite } from './walks.ts'
 

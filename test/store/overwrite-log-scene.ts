@@ -1,6 +1,7 @@
 import { loadOverwrites } from '../../src/store/history/overwrite-log.ts'
-import { type StorePlace, VirtualEnv } from '../../src/testing.ts'
-import { set, version } from '../../src/testing/store/scene.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import type { StorePlace } from './suite/scene.ts'
+import { set, version } from './suite/scene.ts'
 
 /** Replaces an unsent write in each of two runs of a store, and lists the paths that its log has in the second. */
 export async function overwritesAcrossRestart(place: StorePlace): Promise<string[]> {

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { FolderVolume } from '../../src/store/folder-volume.ts'
 import { salvage } from '../../src/store/sqlite/salvage.ts'
 import { PAGE_BYTES } from '../../src/store/sqlite/schema.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { version } from './suite/scene.ts'
 import { directory } from '../server/directory.ts'
 import { opened, pathsIn } from './sqlite-faults.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import type { StorePlace } from '../../src/testing/store/scene.ts'
+import type { StorePlace } from './suite/scene.ts'
 
 /** Memory that outlives the stores on it. */
 export function memoryPlace(engine = new MemoryEngine()): Promise<StorePlace> {

@@ -1,6 +1,7 @@
 import { onTestFinished } from 'vitest'
-import { type StorePlace, VirtualEnv } from '../../src/testing.ts'
-import { version } from '../../src/testing/store/scene.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import type { StorePlace } from './suite/scene.ts'
+import { version } from './suite/scene.ts'
 
 /** Purges the tombstone of `deleted`, and lists the old writes of a till that a copy of the store then withholds. */
 export async function withheldByCopyOf(place: StorePlace): Promise<readonly string[]> {

@@ -6,7 +6,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { RECORD } from '../../src/store/records.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { set, version } from '../../src/testing/store/scene.ts'
+import { set, version } from './suite/scene.ts'
 
 /** An office that has purged the tombstone of `deleted`. */
 async function office() {

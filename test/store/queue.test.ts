@@ -10,7 +10,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import type { StoreEngine } from '../../src/store/store-engine.ts'
 import type { Write } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { put, version } from '../../src/testing/store/scene.ts'
+import { put, version } from './suite/scene.ts'
 
 const MEBI = 1024 * 1024
 const text = (length: number, letter = 'x') => `"${letter.repeat(length)}"`

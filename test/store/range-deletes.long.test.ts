@@ -13,7 +13,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { put, seen } from '../../src/testing/store/scene.ts'
+import { put, seen } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 
 const PER_STEP = 3

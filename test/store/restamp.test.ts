@@ -5,7 +5,7 @@ import { CommitQueue } from '../../src/store/commit/queue.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { merge, set, version } from '../../src/testing/store/scene.ts'
+import { merge, set, version } from './suite/scene.ts'
 
 const HOUR_MS = 3_600_000
 const HOUR_NS = BigInt(HOUR_MS) * NS_PER_MS

@@ -4,7 +4,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { CollectionRule } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { merge, put, said, version } from '../../src/testing/store/scene.ts'
+import { merge, put, said, version } from './suite/scene.ts'
 
 const timestampAt = (ms: number) => timestampOf(version('', ms, null))
 const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: ['**'], linked: true }

@@ -9,7 +9,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import type { CollectionRule } from '../../src/store/replication.ts'
 import type { Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { put, said, set, version } from '../../src/testing/store/scene.ts'
+import { put, said, set, version } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 import { NS_PER_MS, open, history, kept, leftOver, present } from './version-history.ts'
 

@@ -6,7 +6,7 @@ import { pathHash } from '../../src/store/digest.ts'
 import { type StoredVersion, visible } from '../../src/store/stored-version.ts'
 import type { VersionStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import type { EnginePlace } from '../../src/testing.ts'
+import type { EnginePlace } from './suite/engine.ts'
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex')
 

@@ -7,7 +7,7 @@ import { versionIn } from '../../src/core/merge/entries.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Change, Delivery, Write } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { dataAt, merge, put, set, version } from '../../src/testing/store/scene.ts'
+import { dataAt, merge, put, set, version } from './suite/scene.ts'
 import { kept, open } from './version-history.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { put } from '../../../src/testing/store/scene.ts'
+import { put } from '../../store/suite/scene.ts'
 import { indexed } from './indexed.ts'
 
 /** Starts a state that gets its time slices from the test. */

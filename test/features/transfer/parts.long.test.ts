@@ -3,7 +3,7 @@ import { Imports, PART_ENTRIES } from '../../../src/features/transfer/parts.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
-import { put, version } from '../../../src/testing/store/scene.ts'
+import { put, version } from '../../store/suite/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { openVolume } from '../../support/volume.ts'
 

@@ -1,5 +1,10 @@
 import assert from 'node:assert/strict'
-import { type Engine, type EngineOp, type EngineRange, SCAN_CHUNK } from '../store/engine.ts'
+import {
+  type Engine,
+  type EngineOp,
+  type EngineRange,
+  SCAN_CHUNK,
+} from '../../../src/store/engine.ts'
 
 /** A storage location for one engine, such as a directory. */
 export interface EnginePlace {

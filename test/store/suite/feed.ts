@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Commit } from '../../store/store.ts'
+import type { Commit } from '../../../src/store/store.ts'
 import {
   feedAfter,
   merge,

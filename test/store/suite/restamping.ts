@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { type Entry, timestampOf } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
-import type { Store } from '../../store/store.ts'
+import { type Entry, timestampOf } from '../../../src/core/entry.ts'
+import { NS_PER_MS } from '../../../src/core/env.ts'
+import type { Store } from '../../../src/store/store.ts'
 import {
   dataAt,
   merge,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { CollectionRule } from '../../store/replication.ts'
-import type { Store } from '../../store/store.ts'
+import type { CollectionRule } from '../../../src/store/replication.ts'
+import type { Store } from '../../../src/store/store.ts'
 import {
   dataAt,
   feedAfter,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { timestampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { coded, dataAt, put, scenes, seen, set, type StoreSuiteOptions } from './scene.ts'
 
 /** Tests local writes, and their visibility to readers. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { compareVersions, type Entry } from '../../core/entry.ts'
-import { amountsIn } from '../../core/merge/merge.ts'
-import type { Write } from '../../store/store.ts'
-import { VirtualEnv } from '../env.ts'
+import { compareVersions, type Entry } from '../../../src/core/entry.ts'
+import { amountsIn } from '../../../src/core/merge/merge.ts'
+import type { Write } from '../../../src/store/store.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import {
   dataAt,
   merge,

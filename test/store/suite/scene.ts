@@ -1,8 +1,15 @@
 import assert from 'node:assert/strict'
-import type { Entry } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
-import type { Acknowledgement, Commit, Listing, Store, Write, Written } from '../../store/store.ts'
-import { VirtualEnv } from '../env.ts'
+import type { Entry } from '../../../src/core/entry.ts'
+import { NS_PER_MS } from '../../../src/core/env.ts'
+import type {
+  Acknowledgement,
+  Commit,
+  Listing,
+  Store,
+  Write,
+  Written,
+} from '../../../src/store/store.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 /** Options with which the suite opens a store. */
 export interface OpenOptions {

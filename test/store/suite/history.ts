@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { type Checkpoint, HIGH_WATERMARK, type Store } from '../../store/store.ts'
-import { VirtualEnv } from '../env.ts'
+import { type Checkpoint, HIGH_WATERMARK, type Store } from '../../../src/store/store.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import {
   coded,
   dataAt,
