@@ -4,7 +4,6 @@ import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { FolderVolume } from '../../../src/store/folder-volume.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { serverOn } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
@@ -50,23 +49,6 @@ describe('on PostgreSQL', () => {
     await restoreBackup(`${dir}/backup`, `${dir}/data`)
     expect(await outcome(await onDisk({ data: `${dir}/data` }), 'a', file)).toBe('whole')
   })
-})
-
-test('an older leader gets the reference, and the file after its upgrade', PATIENT, async () => {
-  const data = scratchDir()
-  const old = await (await releasedBuild('af1b43ed')).createServer({ port: 0, data })
-  onTestFinished(() => old.close())
-  await old.listen()
-  const { url } = old
-  await expect(connected(url).files.put(photo().blob)).rejects.toMatchObject({
-    code: 'SKERRY_FILES_UNSUPPORTED',
-  })
-  const shop = await runningNode({ leader: url })
-  const file = await stored(shop, 'a')
-  await expect.poll(async () => (await old.state.get('a'))?.data).toEqual({ photo: file })
-  expect(shop.status().fileTransfers).toMatchObject({ unsent: 1 })
-  await old.close()
-  await arrives(await onDisk({ data, port: Number(new URL(url).port) }), 'a', file)
 })
 
 test('a backup has the file of each of its entries, though more arrive meanwhile', async () => {

@@ -1,8 +1,9 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { presence } from '../../../src/client.ts'
 import { connected } from '../../client/connected.ts'
 import { runningNode } from '../../server/running.ts'
-import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
+import { serverOn } from '../postgres/nodes.ts'
+import { newName, withPostgres } from '../postgres/scene.ts'
 import { ROOM } from './scene.ts'
 
 test('a room at a linked node is not complete', async () => {
@@ -13,15 +14,15 @@ test('a room at a linked node is not complete', async () => {
   expect(room.complete).toBe(false)
 })
 
-test('a room at a server of a shared store is not complete', async (context) => {
-  const why = whyNoRedis()
-  if (why !== undefined) context.skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  const { url } = await runningNode({ memory: false, redis: redis.url, redisDurability: 'relaxed' })
-  const room = presence(connected(url), ROOM, 1)
-  await expect.poll(() => room.live).toBe(true)
-  expect(room.complete).toBe(false)
+describe('on PostgreSQL', () => {
+  const postgres = withPostgres()
+
+  test('a room at a server of a shared store is not complete', async () => {
+    const { url } = await serverOn(postgres.url, { name: newName() })
+    const room = presence(connected(url), ROOM, 1)
+    await expect.poll(() => room.live).toBe(true)
+    expect(room.complete).toBe(false)
+  })
 })
 
 test('rooms count among the 1,000 subscriptions of a socket', async () => {
