@@ -140,7 +140,7 @@ describe.each(COMMITS)('a PostgreSQL dump of %s', (commit) => {
       listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))
     const { createServer: createOld } = await releasedBuild('abd2df5e')
     const node = await serve(createServer, postgresStore)
-    const old = await serve(createOld, (await releasedPostgres('abd2df5e')).postgresStore)
+    const old = await serve(createOld, (await releasedPostgres()).postgresStore)
     const exported = await expectedText('-postgres.ndjson')
     expect(lines(await textOf(node, EXPORTS[commit]))).toEqual(lines(exported))
     expect(dataIn(await textOf(node, 'history/docs/plan'))).toHaveLength(4)

@@ -1,9 +1,18 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { createServer } from '../../src/index.ts'
-import type { SyncStatus } from '../../src/sync/status.ts'
-import { serve } from '../cli/command.ts'
-import { releasedBuild } from './builds.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { connect } from '../../src/client.ts'
+import { createServer, type ServerOptions } from '../../src/index.ts'
+import { scratchDir, serve } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
+import { lineTo } from '../client/offline/tablet.ts'
+import { releasedBuild, releasedClient } from './builds.ts'
 import { expected, RELEASED_FLAGS, releasedDirectory } from './directory.ts'
+import { dataAt, listening } from './stored.ts'
+
+const RELEASES = {
+  'this version': { createServer, connect },
+  '0.8.0': { ...(await releasedBuild('abd2df5e')), ...(await releasedClient('abd2df5e')) },
+}
 
 const textOf = async (url: string) => (await fetch(url)).text()
 
@@ -25,25 +34,56 @@ test('data stored by release 0.1.0 is read back byte for byte: entries, events, 
   expect(members(found)).toEqual(members(await expected('-members.json')))
 })
 
-test('release 0.1.0 stays in sync, and gets all but the paths that it does not take', async () => {
-  const old = await (await releasedBuild()).createServer({ memory: true, port: 0 })
-  onTestFinished(() => old.close())
-  await old.listen()
-  const node = await createServer({ memory: true, port: 0, leader: old.url })
-  onTestFinished(() => node.close())
-  await node.state.set('people/mia@example.org', 1)
-  await node.state.set('people/1', 1)
-  await node.listen()
-  await expect.poll(() => old.state.get('people/1')).not.toBeNull()
-  await node.state.set('people/Zoë', 1)
-  await node.state.set('people/2', 1)
-  await old.state.set('people/3', 1)
-  await expect.poll(() => old.state.get('people/2')).not.toBeNull()
-  await expect.poll(() => node.state.get('people/3')).not.toBeNull()
-  const stored = await old.state.list('people/*')
-  expect(stored.map(({ path }) => path).toSorted()).toEqual(['people/1', 'people/2', 'people/3'])
-  const status = JSON.parse(await textOf(`${node.url}/_skerry/status`)) as { sync: SyncStatus }
-  const { unsupportedPaths } = status.sync.links[0]!
-  expect(unsupportedPaths.named.toSorted()).toEqual(['people/Zoë', 'people/mia@example.org'])
-  expect(await node.state.list('people/*')).toHaveLength(5)
+describe.each([
+  ['this version', '0.8.0'],
+  ['0.8.0', 'this version'],
+] as const)('a node of %s', (own, other) => {
+  const start = (release: keyof typeof RELEASES, options: ServerOptions = {}) =>
+    listening(RELEASES[release].createServer({ memory: true, port: 0, ...options }))
+
+  test(`and its follower of ${other} merge what both wrote during an outage`, async () => {
+    const leader = await start(own)
+    await leader.state.set('stock/lamp', { left: 10 })
+    await leader.state.set('stock/vase', { left: 5 })
+    const line = await lineTo(leader)
+    const follower = await start(other, { leader: line.url })
+    await expect.poll(() => follower.state.keys()).toHaveLength(2)
+
+    line.cut()
+    await leader.state.patch('stock/lamp', { price: 7 })
+    await leader.state.add('stock/lamp', { left: -1 })
+    await leader.state.delete('stock/vase')
+    await follower.state.add('stock/lamp', { left: -2 })
+    await follower.state.set('sales/Zoë', 1)
+    line.heal()
+    for (const node of [leader, follower]) {
+      await expect.poll(() => dataAt(node, 'stock/lamp')).toEqual({ left: 7, price: 7 })
+      await expect.poll(() => node.state.keys()).toEqual(['sales/Zoë', 'stock/lamp'])
+      const check = () => run(['status', '--check', '--url', node.url])
+      await expect.poll(check).toMatchObject({ code: 0 })
+    }
+  })
+
+  test(`and its offline client of ${other} merge what both wrote during an outage`, async () => {
+    const node = await start(own)
+    await node.state.set('stock/lamp', { left: 10 })
+    const line = await lineTo(node)
+    const options = { WebSocket, offline: 'till', directory: scratchDir(), keep: ['stock/*'] }
+    const till = RELEASES[other].connect(line.url, options)
+    onTestFinished(async () => void (await till.close()))
+    await till.sync.caughtUp()
+
+    line.cut()
+    await node.state.patch('stock/lamp', { price: 7 })
+    await till.batch([
+      { op: 'set', path: 'sales/1', data: 1 },
+      { op: 'add', path: 'stock/lamp', data: { left: -2 } },
+    ])
+    line.heal()
+    await expect.poll(() => dataAt(node, 'sales/1')).toBe(1)
+    for (const reader of [node.state, till]) {
+      const read = async () => (await reader.get('stock/lamp'))?.data
+      await expect.poll(read).toEqual({ left: 8, price: 7 })
+    }
+  })
 })

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { pack } from '../../src/core/codec.ts'
 import { diagnoseDisk } from '../../src/server/health/findings.ts'
+import { readClock } from '../../src/store/disk/opening.ts'
 import type { LossListener, Trouble, TroubleListener } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -79,4 +81,11 @@ test('a disk that hangs is reported as a finding after 30 s, until it answers', 
   await written
   await store.close()
   expect(findingsAfter(0)).toBeUndefined()
+})
+
+test.each([
+  ['no purged sequence number', [7, 1n]],
+  ['a boolean in its place', [7, 1n, true]],
+])('a stored clock with %s counts every earlier tombstone as purged', (_, fields) => {
+  expect(readClock(pack(fields))).toEqual({ seq: 7, mark: 1n, purgedSeq: 7 })
 })

@@ -10,7 +10,6 @@ import {
   timeoutMs,
   withPostgres,
 } from '../../features/postgres/scene.ts'
-import { releasedBuild, releasedPostgres } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { ask, brief, HOUR_MS, SkippingClock, waits } from './scene.ts'
 
@@ -73,23 +72,6 @@ describe('on PostgreSQL', () => {
     await expect.poll(async () => (await ask(node, `a/*?after=${cursor}`)).status).toBe(410)
     await ready(node)
     await expect.poll(async () => brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])
-  })
-
-  test('a purge by a server of d35538e8, which records no purges, gives 410', async () => {
-    const name = newName()
-    const store = (await releasedPostgres()).postgresStore(postgres.url, {
-      name,
-      leaseMs,
-      timeoutMs,
-    })
-    const old = await listening((await releasedBuild('d35538e8')).createServer({ port: 0, store }))
-    const node = await serverOn(postgres.url, { name })
-    await node.state.set('a/1', 0)
-    const { cursor } = await ask(node, 'a/*')
-    await node.state.delete('a/1')
-    await old.store.catchUp!()
-    expect(await old.store.collect({ waitFor: [], expired: 0n, keys: [], linked: false })).toBe(1)
-    expect((await ask(node, `a/*?after=${cursor}`)).status).toBe(410)
   })
 })
 
