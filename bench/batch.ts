@@ -27,8 +27,8 @@ async function nodes(dir: string): Promise<Served> {
     await builtEvents()
   const made = await Promise.all(
     ['n0', 'n1', 'n2'].map(async (id) => {
-      const log = await open.openEventLog(await open.openLevelEngine(join(dir, id)))
-      const engine = await open.openLevelEngine(join(dir, `${id}-hints`))
+      const log = await open.openEventLog(await open.openEngine(join(dir, id)))
+      const engine = await open.openEngine(join(dir, `${id}-hints`))
       const transport = new HttpTransport()
       const coordinator = createCoordinator(log, { id, replicationFactor: 3, transport, engine })
       const app = Fastify()

@@ -17,14 +17,8 @@ import { builtEvents } from './lib/side.ts'
 // each time it is made; the code beside it here keeps none there on its hot path, so neither side
 // pays for that.
 
-const {
-  createCoordinator,
-  eventRoutes,
-  generateKey,
-  HttpTransport,
-  openEventLog,
-  openLevelEngine,
-} = await builtEvents()
+const { createCoordinator, eventRoutes, generateKey, HttpTransport, openEventLog, openEngine } =
+  await builtEvents()
 
 /** Short ones: whatever else the machine does then weighs on few, and the median forgets those. */
 const ROUNDS = 60
@@ -138,8 +132,8 @@ async function inMemory(): Promise<void> {
 }
 
 async function startNode(id: string, dir: string, replicationFactor: number) {
-  const engine = await openLevelEngine(join(dir, id))
-  const hints = await openLevelEngine(join(dir, `${id}-hints`))
+  const engine = await openEngine(join(dir, id))
+  const hints = await openEngine(join(dir, `${id}-hints`))
   const log = await openEventLog(engine)
   const transport = new HttpTransport()
   const coordinator = createCoordinator(log, {

@@ -21,7 +21,6 @@ import type { StoreEngine } from '../store/store-engine.ts'
 import { type BackupPiece, backupPieces } from '../store/backup/reader.ts'
 import {
   type AnyManifest,
-  type BackupManifest,
   type BackupProgress,
   type ByteTransform,
   ENCRYPTED_FILE,
@@ -38,23 +37,6 @@ import {
 } from '../server/backup/users.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 
-/**
- * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
- * (id), so that peers compare their entries with it and send what is missing.
- * @param data must be empty or missing; it is left so after an error
- * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY
- * @throws SKERRY_BACKUP_LOCKED if it is encrypted; use `skerry restore --identity`
- * @throws SKERRY_FILE_FAILED if the disk fails
- */
-export async function restoreBackup(
-  dir: string,
-  data: string,
-  progress: BackupProgress = () => undefined,
-): Promise<BackupManifest> {
-  // Without an identity, only unencrypted records are restored.
-  return (await restoreNode(dir, data, progress)).manifest as BackupManifest
-}
-
 interface RestoreOptions {
   /** The file with the secret key of an encrypted backup. */
   readonly identity?: string
@@ -62,11 +44,18 @@ interface RestoreOptions {
   readonly tokenFile?: string
 }
 
-/** Restores as {@link restoreBackup} does, and also reports whether the backup has accounts. */
-export async function restoreNode(
+/**
+ * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
+ * (id), so that peers compare their entries with it and send what is missing.
+ * @param data must be empty or missing; it is left so after an error
+ * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY
+ * @throws SKERRY_BACKUP_LOCKED if it is encrypted, and `identity` is missing or wrong
+ * @throws SKERRY_FILE_FAILED if the disk fails
+ */
+export async function restoreBackup(
   dir: string,
   data: string,
-  progress: BackupProgress,
+  progress: BackupProgress = () => undefined,
   { identity, tokenFile }: RestoreOptions = {},
 ): Promise<{ manifest: AnyManifest; hasAccounts: boolean }> {
   const manifest = await readManifest(dir)

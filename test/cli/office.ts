@@ -1,5 +1,6 @@
 import { expect, onTestFinished } from 'vitest'
-import { createServer, restoreBackup, type Server, type ServerOptions } from '../../src/index.ts'
+import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
+import { restoreBackup } from '../../src/assembly/restore.ts'
 import { Line } from '../features/files/line.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'

@@ -36,7 +36,7 @@ test('--keep removes the oldest of its own backups, and nothing else', async () 
   expect(await readdir(parent)).toEqual(['monday', unfinished, names[0], names[2], names[3]])
   expect(await readdir(`${parent}/${names[0]}`)).toEqual(own)
   expect(await restoreBackup(`${parent}/${names[3]}`, scratchDir())).toMatchObject({
-    node: 'office',
+    manifest: { node: 'office' },
   })
 })
 
@@ -49,7 +49,7 @@ test('the files of the Finder and of Explorer keep no old backup, and hinder no 
   const { name } = await backUp(node, parent, '1')
   expect(await readdir(parent)).toEqual([name])
   await node.backupTo(target)
-  expect(await restoreBackup(target, data)).toMatchObject({ node: 'office' })
+  expect(await restoreBackup(target, data)).toMatchObject({ manifest: { node: 'office' } })
 })
 
 test('backups from before a restore are kept and listed', async () => {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { createCoordinator, openEventLog, openLevelEngine } from '../../src/events.ts'
+import { createCoordinator, openEventLog, openEngine } from '../../src/events.ts'
 import type { Coordinator, PeerTransport } from '../../src/events.ts'
 import { keyAt } from '../../src/events/log/key.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -25,10 +25,7 @@ function place() {
     },
   }
   const open = async (): Promise<{ coordinator: Coordinator; close: () => Promise<void> }> => {
-    const engines = [
-      await openLevelEngine(`${directory}/log`),
-      await openLevelEngine(`${directory}/hints`),
-    ]
+    const engines = [await openEngine(`${directory}/log`), await openEngine(`${directory}/hints`)]
     const log = await openEventLog(engines[0]!)
     const coordinator = createCoordinator(log, {
       ...{ id: 'n1', replicationFactor: 2, engine: engines[1], transport },

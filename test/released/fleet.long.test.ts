@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { createServer, restoreBackup, type Server } from '../../src/index.ts'
+import { createServer, type Server } from '../../src/index.ts'
+import { restoreBackup } from '../../src/assembly/restore.ts'
 import { run } from '../cli/in-process.ts'
 import { statusWith, trySignIn } from '../features/users/fleet.ts'
 import { freePort } from '../support/free-port.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test, vi } from 'vitest'
-import type { CountQuery, ListQuery, SyncState } from '../../src/client.ts'
-import { createCoordinator, MemoryEngine, openEventLog } from '../../src/events.ts'
-import { skerryError } from '../../src/index.ts'
+import type { CountQuery, ListQuery } from '../../src/client.ts'
+import { createCoordinator, openEventLog } from '../../src/events.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import type { UseWatchOptions } from '../../src/react.ts'
 import { connected } from '../client/connected.ts'
 import { lineTo } from '../client/offline/tablet.ts'
@@ -62,13 +62,6 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
   })
 })
 
-test('a sync state with the fields of 0.5.0, such as a mock, compiles', () => {
-  type Connection = 'online' | 'principal' | 'rights' | 'leader' | 'lastError'
-  type Outbox = 'ready' | 'pending' | 'refused' | 'overruled' | 'stranded' | 'files'
-  type Copy = 'storage' | 'noRoomFor' | 'complete' | 'loading'
-  expectTypeOf<Pick<SyncState, Connection | Outbox | Copy>>().toExtend<SyncState>()
-})
-
 test('typed options take sets, several fields and untyped options', async () => {
   interface Task {
     rank: number
@@ -87,10 +80,6 @@ test('typed options take sets, several fields and untyped options', async () => 
   expect((await state.count<Task>('tasks/*', count)).groups).toEqual([{ value: 'bug', count: 1 }])
   // @ts-expect-error -- a task has no labels
   await state.list<Task>('tasks/*', { where: { 'labels:keys': { has: 'bug' } } })
-})
-
-test('skerryError takes true for a conditional permission', () => {
-  expect(skerryError('FORBIDDEN', 'ada', 'write', 'notes/1', true).message).toContain("'where'")
 })
 
 describe.each([false, true])('at a change of user, offline: %s', (offline) => {

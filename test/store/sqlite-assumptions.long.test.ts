@@ -4,13 +4,10 @@ import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import {
-  createServer,
-  readSql,
-  restingBackup,
-  restoreBackup,
-  writeBackup,
-} from '../../src/index.ts'
+import { createServer } from '../../src/index.ts'
+import { readSql } from '../../src/features/transfer/server/sql.ts'
+import { restingBackup, writeBackup } from '../../src/server/backup/backup.ts'
+import { restoreBackup } from '../../src/assembly/restore.ts'
 import { connect } from '../../src/store/sqlite/driver.ts'
 import { Session } from '../../src/store/sqlite/session.ts'
 import { directory } from '../server/directory.ts'

@@ -6,7 +6,6 @@ import { pivotOptions } from './server/table.ts'
 
 export type { AttachOptions, Pivot, PivotStatus } from './pivot.ts'
 export type { HttpAnswer, HttpClient, HttpRequest } from './protocol/http.ts'
-export type { PivotOptions } from './server/options.ts'
 
 export const pivot: Plugin = {
   options: pivotOptions,

@@ -1,12 +1,8 @@
 import { cp } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import {
-  type Conflict,
-  type Filter,
-  restoreBackup,
-  type Server,
-  writeBackup,
-} from '../../../src/index.ts'
+import type { Conflict, Filter, Server } from '../../../src/index.ts'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
+import { writeBackup } from '../../../src/server/backup/backup.ts'
 import { State } from '../../../src/state/state.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'

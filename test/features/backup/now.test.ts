@@ -1,6 +1,6 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { restoreBackup } from '../../../src/index.ts'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { BackupSchedule } from '../../../src/features/backup/server/schedule.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { restoreBackup } from '../../../src/index.ts'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { lastBackupMs } from '../../../src/server/backup/last.ts'
 import { datedBackups } from '../../../src/features/backup/server/rotation.ts'

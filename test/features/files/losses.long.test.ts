@@ -1,7 +1,9 @@
 // A node goes back in time. Its peers give back the entries, but not the files that they never had.
 import { cpSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { checkData, restingBackup, type Server, writeBackup } from '../../../src/index.ts'
+import type { Server } from '../../../src/index.ts'
+import { checkData } from '../../../src/store/backup/check.ts'
+import { restingBackup, writeBackup } from '../../../src/server/backup/backup.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
 import { arrives, onDisk, PATIENT, photo, stored } from './scene.ts'

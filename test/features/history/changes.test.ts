@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { type Server, skerryError } from '../../../src/index.ts'
+import type { Server } from '../../../src/index.ts'
+import { skerryError } from '../../../src/core/errors.ts'
 import { EVERYONE } from '../../../src/server/access/access.ts'
 import { ran } from '../../cli/scripted.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { restoreBackup } from '../../../src/index.ts'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'

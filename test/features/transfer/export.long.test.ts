@@ -216,7 +216,7 @@ test('an export into a pipe or device is written there, and takes nothing away',
   const exports = [
     () => run(['export', pipe, '--url', url]),
     async () => {
-      const { exportLines } = await import('../../../src/events.ts')
+      const { exportLines } = await import('../../../src/events/reading/export.ts')
       return exportLines(Readable.from([['1', '2'], ['3']]), pipe)
     },
   ]

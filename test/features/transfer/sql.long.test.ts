@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { readSql } from '../../../src/index.ts'
+import { readSql } from '../../../src/features/transfer/server/sql.ts'
 import { run, scratchDir } from '../../cli/command.ts'
 import { shop } from '../../core/query/shop.ts'
 import { linkToken, officeWith, account, shopOf, signedIn } from '../users/fleet.ts'

@@ -1,12 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import {
-  restoreBackup,
-  type Server,
-  type ServerOptions,
-  type WebhookOptions,
-} from '../../../src/index.ts'
+import type { Server, ServerOptions, WebhookOptions } from '../../../src/index.ts'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { flipBits, sortLog } from '../../faults/files.ts'

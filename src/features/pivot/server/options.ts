@@ -3,13 +3,7 @@ import { EVERYTHING } from '../../../core/path.ts'
 import { isExpressible, isPivotPath } from '../protocol/keys.ts'
 import type { KeyOptions } from '../../../server/options/keys.ts'
 import { invalid } from '../../../server/options/kinds.ts'
-import type { Checked } from '../../../server/options/option.ts'
-import type { AllOptions, OptionTable, ResolvedOptions } from '../../../server/options/resolve.ts'
-import type { pivotOptions } from './table.ts'
-
-export type PivotOptions = Checked<
-  Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
->
+import type { AllOptions, ResolvedOptions } from '../../../server/options/resolve.ts'
 
 /** Default interval between a leader's health checks of its followers, the same as in the Go library pivot. */
 const DEFAULT_CHECK_INTERVAL_MS = 3000

@@ -249,7 +249,8 @@ test('metrics report events: puts by verdict, hints, missing replicas, repair', 
   const told = () => metrics(node.url)
   const puts = (level: string, verdict: string) =>
     `skerry_events_puts_total{level="${level}",verdict="${verdict}"}`
-  const { generateKey, keyTimeMs } = await import('../../../../src/events.ts')
+  const { generateKey } = await import('../../../../src/events.ts')
+  const { keyTimeMs } = await import('../../../../src/events/log/key.ts')
   const key = generateKey()
   await expect(node.events.put(key, 1, 'ALL')).rejects.toThrow(/UNAVAILABLE|nodes/)
   await node.events.put(key, 1, 'ONE')

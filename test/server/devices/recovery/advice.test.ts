@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { restoreBackup } from '../../../../src/index.ts'
+import { restoreBackup } from '../../../../src/assembly/restore.ts'
 import { scratchDir } from '../../../cli/command.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'

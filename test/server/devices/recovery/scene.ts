@@ -3,12 +3,8 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { WebSocket } from 'ws'
 import { separated } from '../../../../src/core/protocol/joined.ts'
-import {
-  type Filter,
-  restoreBackup,
-  type Server,
-  type ServerOptions,
-} from '../../../../src/index.ts'
+import type { Filter, Server, ServerOptions } from '../../../../src/index.ts'
+import { restoreBackup } from '../../../../src/assembly/restore.ts'
 import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
