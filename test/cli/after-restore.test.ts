@@ -167,6 +167,7 @@ test('a moved shop names its former leader and goes on evicting, and a real loss
   expect((await south.ask('recover', '--from', 'shop', '--accept-loss')).stderr).toContain(
     'it goes with --done',
   )
+  expect((await south.ask('recover', '--done', '--drop')).stderr).toContain('cannot be used with')
   expect(await south.ask('recover', '--done', '--accept-loss')).toMatchObject({ code: 0 })
   await south.saysSoon(ALL_IS_WELL)
   await shop.close()

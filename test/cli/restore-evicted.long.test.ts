@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { outcome, stored } from '../features/files/scene.ts'
 import { scratchDir } from './command.ts'
-import { run } from './in-process.ts'
 import { ALL_IS_WELL, Office } from './office.ts'
 
 const SALES = 'sales/shop/*'
@@ -59,17 +58,6 @@ test('the remedy for lacks-evicted brings back the files, and keeps the writes s
   expect(await office.state.keys('notes/*')).toHaveLength(1)
   expect(await outcome(office.server, 'sales/shop/1', photo)).toBe('whole')
   expect(await outcome(office.server, 'sales/shop/3', late)).toBe('whole')
-})
-
-test('the restore of a leader warns of followers on 0.3.0 without a terminal too', async () => {
-  const office = await Office.open()
-  const restore = async () => run(['restore', await office.backup(), '--data', scratchDir()])
-  expect((await restore()).stderr).toBe('')
-  await office.shop('shop')
-  await office.saysSoon(ALL_IS_WELL)
-  const { stdout, stderr } = await restore()
-  expect(JSON.parse(stdout)).toMatchObject({ event: 'restored' })
-  expect(stderr).toContain('rolled back to this backup once it starts')
 })
 
 test('recover --done is refused after an import of one glob of two, and says what it can not check', async () => {

@@ -117,7 +117,7 @@ test('a restore from a backup that lacks evicted entries is reported until it is
   for (let starts = 0; starts < 2; starts++) {
     office = await officeAt({ port, data })
     expect(await status()).toContain('lacks entries that shop has evicted, up to sales/1')
-    if (starts === 1) await run(['recover', '--done', '--drop', '--url', office.url])
+    if (starts === 1) await run(['recover', '--done', '--accept-loss', '--url', office.url])
     await office.close()
   }
   office = await officeAt({ port, data })

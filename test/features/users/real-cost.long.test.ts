@@ -52,6 +52,6 @@ test('a script can add a removed name again, which gets a new id and a warning',
     'person add sam --role cashier --password-stdin',
     'a new password',
   )
-  expect([code, stderr]).toEqual([0, expect.stringContaining('needs release 0.4.0')])
+  expect([code, stderr]).toEqual([0, expect.stringContaining('The name was used before')])
   expect(await readFile(path, 'utf8')).toContain('"id": "sam-2"')
 })
