@@ -9,7 +9,7 @@ interface Limit {
   readonly count?: number
   readonly countOf?: true
   readonly maxAgeMs?: number
-  readonly order?: string
+  readonly keep?: string
   readonly cleanupIntervalMs?: number
 }
 

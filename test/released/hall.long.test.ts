@@ -151,7 +151,7 @@ test('a restored node stays paused until its device has returned the effects of 
 
   await expect.poll(() => recover(node, '--resume')).toMatchObject({ code: 0 })
   await cy.sync.caughtUp()
-  expect(await dataAt(node, 'seats/B3')).toEqual({ ticket: 3, by: 'cy', note: expect.any(String) })
+  expect(await dataAt(node, 'seats/B3')).toEqual({ ticket: 3, by: 'cy', note: 'late' })
 })
 
 test('without a resume, the pause lasts 30 days', async () => {

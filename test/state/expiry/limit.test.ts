@@ -270,7 +270,7 @@ test('an empty or invalid limit is refused', async () => {
   for (const limit of [{}, 7, { count: 0 }, { count: 1.5 }, { maxAgeMs: '1' }, { countOf: 1 }]) {
     expect(make({ limit })).toThrow(expect.objectContaining(invalid))
   }
-  expect(make({ limit: { count: 1, order: 'up' } })).toThrow(expect.objectContaining(invalid))
+  expect(make({ limit: { count: 1, keep: 'up' } })).toThrow(expect.objectContaining(invalid))
   expect(make({ ttlMs: 0 })).toThrow(expect.objectContaining(invalid))
   const unknown = { code: 'SKERRY_OPTION_UNKNOWN' }
   expect(make({ limit: { most: 1 } })).toThrow(expect.objectContaining(unknown))
