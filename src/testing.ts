@@ -1,9 +1,8 @@
 /**
- * Test tools for custom storage or embedded use of Skerry: simulated outages, virtual time and conformance suites.
+ * Test tools for apps, custom storages and custom registries: simulated outages, and conformance suites.
  *
  * @module
  */
-export { VirtualEnv } from './testing/env.ts'
 export { LinkProxy } from './testing/proxy.ts'
 export { deviceStorageSuite } from './testing/device-storage.ts'
 export type { DeviceStorageSuiteOptions } from './testing/device-storage.ts'

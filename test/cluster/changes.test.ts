@@ -3,7 +3,7 @@ import { createCluster } from '../../src/cluster.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { EventStream } from '../../src/cluster/view/event-stream.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { at, started, working } from './virtual.ts'
 
 const CLOSED = { code: 'SKERRY_CLUSTER_CLOSED' }

@@ -16,7 +16,7 @@ import { parseTable } from '../../src/cluster/ring/table.ts'
 import { addressOf, resolveServerCluster } from '../../src/cluster/server/options.ts'
 import { eventsBetween } from '../../src/cluster/view/events.ts'
 import { planFor, viewOf } from '../../src/cluster/view/view.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const input = { id: 'a', address: 'host', port: 1 }
 const member = (changes: Partial<Member> = {}): Member => ({ ...newMember(input, 1), ...changes })

@@ -7,7 +7,7 @@ import { isRegistry, registryClient } from '../../src/cluster/server/registries.
 import type { ClusterOptions, RedisOptions, Registry } from '../../src/cluster.ts'
 import { randomId } from '../../src/core/env.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** The lease of a test that is not about leases. It never runs out. */
 export const LONG_LEASE_MS = 3_600_000

@@ -3,7 +3,7 @@ import { Detector } from '../../src/cluster/health/detector.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import type { ClusterOptions } from '../../src/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { at, started, working } from './virtual.ts'
 

@@ -4,7 +4,7 @@ import { EmbeddedRegistry, supersedeEpochs, TABLE } from '../../src/cluster/regi
 import { cluster as plugin } from '../../src/cluster/plugin.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { at, started } from './virtual.ts'
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
-import { registrySuite, VirtualEnv } from '../../src/testing.ts'
+import { registrySuite } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** Creates a registry that accepts the checkpoint of a released key. */
 async function create() {

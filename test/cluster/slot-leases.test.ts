@@ -3,7 +3,7 @@ import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { slotOf } from '../../src/cluster/ring/slots.ts'
 import { HeldKeys } from '../../src/cluster/work/held-keys.ts'
 import type { Job } from '../../src/cluster/work/jobs.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { at, started, working } from './virtual.ts'
 

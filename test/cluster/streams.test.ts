@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Streams } from '../../src/cluster/server/streams.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** A real response on a connection that is read only on request. */
 function response(ip = '127.0.0.1') {

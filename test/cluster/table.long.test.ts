@@ -4,7 +4,7 @@ import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { createRing } from '../../src/cluster/ring/create.ts'
 import { slotOf } from '../../src/cluster/ring/slots.ts'
 import { Workload } from '../../src/cluster/work/workload.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import {
   formatSlots,
   movesBetween,

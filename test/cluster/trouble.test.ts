@@ -6,7 +6,7 @@ import type { ProbeResult } from '../../src/cluster/health/prober.ts'
 import type { Notice } from '../../src/cluster/registry/registry.ts'
 import type { Worker } from '../../src/cluster/work/worker.ts'
 import { type Env, NS_PER_MS } from '../../src/core/env.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const LEASE_MS = 3000
 const PROBE_MS = 2000

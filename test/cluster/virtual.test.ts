@@ -3,7 +3,7 @@ import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { ReopeningRegistry } from '../../src/cluster/registry/reopening.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { at, started, working } from './virtual.ts'
 

@@ -4,7 +4,7 @@ import type { Prober } from '../../src/cluster/health/prober.ts'
 import { type ClusterOptions, resolveClusterOptions } from '../../src/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import type { Job } from '../../src/cluster/work/jobs.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 export const at = (id: string) => ({ id, address: id, port: 1 })

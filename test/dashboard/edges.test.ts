@@ -14,7 +14,7 @@ import {
 import { apiPage } from '../../src/features/dashboard/server/pages/pages.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const opened = () => LocalStore.open(new MemoryEngine(), new VirtualEnv(), { nodeId: 'n' })
 const entry = (path: string, ms = 1, data = '1') => ({

@@ -9,7 +9,7 @@ import type { Server } from '../../src/index.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { failure, runningNode } from '../server/running.ts'
 
 type Rows = Record<string, Record<string, unknown>[]>

@@ -3,7 +3,7 @@ import { Coordinator } from '../../src/events/coordinator.ts'
 import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { type EventLogOptions, openEventLog } from '../../src/events/log/log.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { all, trio } from './trio.ts'
 

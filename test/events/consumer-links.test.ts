@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import type { PlacedPeer } from '../../src/events/peers/peers.ts'
 import { DatabaseLinks } from '../../src/events/server/database-links.ts'
 import type { Links } from '../../src/server/links/links.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** The links of the member a, while b answers and c is down. */
 function member() {

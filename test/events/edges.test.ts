@@ -5,7 +5,7 @@ import { AlldataPeerServer } from '../../src/events/http/alldata.ts'
 import { keyTimeMs } from '../../src/events/log/key.ts'
 import { Handoff } from '../../src/events/repair/handoff.ts'
 import { Hints } from '../../src/events/repair/hints.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { runningNode } from '../server/running.ts'
 
 test.each([

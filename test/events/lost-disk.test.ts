@@ -9,7 +9,7 @@ import { Records } from '../../src/events/log/records.ts'
 import type { PeerTransport } from '../../src/events/peers/transport.ts'
 import { EventMembership } from '../../src/events/server/membership.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 const INCOMPLETE = { code: 'SKERRY_EVENTS_INCOMPLETE' }

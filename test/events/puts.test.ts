@@ -4,7 +4,7 @@ import { Coordinator } from '../../src/events/coordinator.ts'
 import type { ReplicaStore } from '../../src/events/peers/storage.ts'
 import { assertBatch } from '../../src/events/put/batch.ts'
 import { Deadlines } from '../../src/events/put/deadlines.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { all, plain, trio } from './trio.ts'
 
 const never = () => new Promise<never>(vi.fn())

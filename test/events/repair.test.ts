@@ -3,7 +3,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
 import { wallMs } from '../../src/events/log/key.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { all, plain, trio } from './trio.ts'
 
 const HOUR_MS = 3_600_000

@@ -6,7 +6,7 @@ import type { CoordinatorOptions } from '../../src/events/options.ts'
 import type { Answer } from '../../src/events/peers/storage.ts'
 import type { PeerTransport } from '../../src/events/peers/transport.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 /** The coordinator `a` with the logs of its peers `b` and `c`, in simulated time. Peers in `away` refuse all calls. */

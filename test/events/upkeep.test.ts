@@ -7,7 +7,7 @@ import { resolveOptions } from '../../src/events/options.ts'
 import { Tail } from '../../src/events/reading/tail.ts'
 import { resolveServerEvents } from '../../src/events/server/options.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { all, trio } from './trio.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
 import { turnEnd } from '../../src/runtime/event-loop.ts'
-import type { VirtualEnv } from '../../src/testing.ts'
+import type { VirtualEnv } from '../../src/testing/env.ts'
 
 /** Advances simulated time in steps, and lets the pending promises settle around each step. */
 export async function passTime(env: VirtualEnv, ms: number, stepMs = ms): Promise<void> {

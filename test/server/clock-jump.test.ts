@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { type Env, NS_PER_MS } from '../../src/core/env.ts'
 import { guarded, machineEnv } from '../../src/server/machine/env.ts'
 import { SteadyClock } from '../../src/server/machine/steady.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { runningNode } from './running.ts'
 

@@ -6,7 +6,7 @@ import { DiskSpace } from '../../src/server/health/space.ts'
 import type { DamageHealth, DiskHealth } from '../../src/store/disk-health.ts'
 import type { Trouble } from '../../src/store/engine.ts'
 import type { Store } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { directory } from './directory.ts'
 import { containing, logbook } from './logbook.ts'
 

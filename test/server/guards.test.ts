@@ -20,7 +20,7 @@ import { ClusterSecrets } from '../../src/server/trust/secrets.ts'
 import { calledSignature, signature, SignatureCheck } from '../../src/server/trust/signature.ts'
 import { ofItem } from '../../src/state/writes/batch.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { directory } from './directory.ts'
 const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() }

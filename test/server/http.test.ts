@@ -4,7 +4,7 @@ import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { InFlight } from '../../src/server/health/inflight.ts'
 import { linkUrl, originForm, outsideUrl, serverUrl } from '../../src/server/http/address.ts'
 import { countOf, rangeOf } from '../../src/server/rest/query.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { runningNode } from './running.ts'
 
 test('a request is in flight until its response closes, and is measured only if that was whole', async () => {

@@ -8,7 +8,7 @@ import { Heartbeat, whileReceiving } from '../../src/server/sockets/heartbeat.ts
 import { closeReason } from '../../src/server/sockets/reason.ts'
 import { renewalIn, renewTokens } from '../../src/server/sockets/renewal.ts'
 import { peerHeaders } from '../../src/server/trust/credentials.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { directory } from './directory.ts'
 
 /** A WebSocket whose events and buffer the test decides. */

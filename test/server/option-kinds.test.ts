@@ -4,7 +4,7 @@ import type { ServerConfig, Store } from '../../src/index.ts'
 import { directionsOf } from '../../src/server/options/keys.ts'
 import { nested, toggle, whole } from '../../src/server/options/kinds.ts'
 import { syncOptions } from '../../src/server/sync-options.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { containing } from './logbook.ts'
 import { openVolume } from '../support/volume.ts'
 

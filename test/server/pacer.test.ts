@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LinkPacer } from '../../src/server/links/pacer.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const settled = () => new Promise(setImmediate)
 

@@ -6,7 +6,7 @@ import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { StoreEngine } from '../../src/store/store-engine.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { GatedEngine } from '../store/gate.ts'
 
 // A glob in a batch, with a commit level or from an offline client is expanded into single deletes. The store commits

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const open = () => LocalStore.open(new MemoryEngine(), new VirtualEnv(1))
 

@@ -4,7 +4,7 @@ import type { StoredVersion } from '../../src/store/stored-version.ts'
 import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { version } from './suite/scene.ts'
 
 /** A disk on which the record of one path is damaged until it is written again. */

@@ -4,7 +4,7 @@ import { includes, joined, type Span } from '../../src/store/feed/spans.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Delivery } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const spansOf = (text: string) =>
   text.split(' ').map((span) => span.split('-').map(BigInt) as unknown as Span)

@@ -9,7 +9,7 @@ import {
 } from '../../src/store/digest.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { put, version } from './suite/scene.ts'
 
 const { hash } = new VirtualEnv(1)

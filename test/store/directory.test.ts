@@ -10,7 +10,7 @@ import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { DATABASE, DATABASE_FORMAT } from '../../src/store/sqlite/schema.ts'
 import { WriterThread } from '../../src/store/sqlite/writer.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { laterDirectory } from '../released/directory.ts'
 import { directory } from '../server/directory.ts'
 

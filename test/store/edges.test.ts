@@ -9,7 +9,7 @@ import type {
 import { versionKey, packStored, unpackStored } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 import { kept, open as openWithHistory } from './version-history.ts'
 

@@ -15,7 +15,7 @@ import { PeerPositions } from '../../src/store/epochs/peer-positions.ts'
 import { acknowledgementKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { said } from './suite/scene.ts'
 
 const env = new VirtualEnv(1)

@@ -3,7 +3,7 @@ import { Digest } from '../../src/store/digest.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { type Commit, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { merge, put, set, version } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 

@@ -5,7 +5,7 @@ import type { DamageListener, Loss, LossListener, TroubleListener } from '../../
 import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { merge, set, version } from './suite/scene.ts'
 import { passTime } from '../rules/time.ts'
 import { GatedEngine } from './gate.ts'

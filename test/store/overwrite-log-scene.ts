@@ -1,5 +1,5 @@
 import { loadOverwrites } from '../../src/store/history/overwrite-log.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import type { StorePlace } from './suite/scene.ts'
 import { set, version } from './suite/scene.ts'
 

@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import type { StorePlace } from './suite/scene.ts'
 import { version } from './suite/scene.ts'
 

@@ -5,7 +5,7 @@ import { Staging } from '../../src/store/commit/staging.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { RECORD } from '../../src/store/records.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { set, version } from './suite/scene.ts'
 
 /** An office that has purged the tombstone of `deleted`. */

@@ -9,7 +9,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { StoreEngine } from '../../src/store/store-engine.ts'
 import type { Write } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { put, version } from './suite/scene.ts'
 
 const MEBI = 1024 * 1024

@@ -12,7 +12,7 @@ import { openEngine } from '../../src/store/sqlite.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Store } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { put, seen } from './suite/scene.ts'
 import { GatedEngine } from './gate.ts'
 

@@ -4,7 +4,7 @@ import { NS_PER_MS } from '../../src/core/env.ts'
 import { CommitQueue } from '../../src/store/commit/queue.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { merge, set, version } from './suite/scene.ts'
 
 const HOUR_MS = 3_600_000

@@ -5,7 +5,7 @@ import { openEngine } from '../../src/store/sqlite.ts'
 import { Skips } from '../../src/store/sqlite/skips.ts'
 import type { Walk } from '../../src/store/store-engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { directory } from '../server/directory.ts'
 
 async function storeWith(paths: readonly string[]) {

@@ -3,7 +3,7 @@ import { timestampOf } from '../../src/core/entry.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { CollectionRule } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { merge, put, said, version } from './suite/scene.ts'
 
 const timestampAt = (ms: number) => timestampOf(version('', ms, null))

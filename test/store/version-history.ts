@@ -6,7 +6,7 @@ import { prefixRange } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { KeptVersion, Store } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 export const NS_PER_MS = 1_000_000n
 

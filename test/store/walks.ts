@@ -5,7 +5,7 @@ import { collectionOf, depthOf, matches } from '../../src/core/path.ts'
 import { pathHash } from '../../src/store/digest.ts'
 import { type StoredVersion, visible } from '../../src/store/stored-version.ts'
 import type { VersionStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import type { EnginePlace } from './suite/engine.ts'
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex')

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { WriteTimes } from '../../src/store/clock/write-times.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const HOUR_MS = 3_600_000
 const ns = (ms: number) => BigInt(ms) * NS_PER_MS

@@ -6,7 +6,7 @@ import { ONE } from '../../src/core/merge/rule/amount.ts'
 import { versionIn } from '../../src/core/merge/entries.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Change, Delivery, Write } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { dataAt, merge, put, set, version } from './suite/scene.ts'
 import { kept, open } from './version-history.ts'
 

@@ -3,7 +3,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { Dialer } from '../../src/sync/link/dialer.ts'
 import type { Link } from '../../src/sync/link/link.ts'
 import type { Channel } from '../../src/sync/protocol/transport.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 const LOST = skerryError('LINK_CLOSED', 'cut')

@@ -6,7 +6,7 @@ import { PartSender } from '../../src/sync/large-entries/sender.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
 import { Mirror } from '../../src/sync/retention/mirror/mirror.ts'
 import { SealedChannel } from '../../src/sync/trust/channel.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 const entry = (path: string, data = '1', created = 5n) => ({

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type SkerryError, skerryError } from '../../src/core/errors.ts'
 import { LinkQuality } from '../../src/sync/fleet/link-quality.ts'
-import { VirtualEnv } from '../../src/testing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { alone, ack } from './alone.ts'
 
 const LOST = skerryError('LINK_TIMEOUT', 1)

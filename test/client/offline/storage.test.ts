@@ -7,7 +7,7 @@ import { selectByPrincipal } from '../../../src/client/offline/session/storage-m
 import type { PendingWrite } from '../../../src/client/writes.ts'
 import { partsOf } from '../../../src/client/offline/parts.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { Quota } from './quota.ts'
 import { system } from '../../../src/client/system.ts'
 import { type Takeover, takeOver } from '../../../src/client/offline/session/takeover.ts'

@@ -3,7 +3,7 @@ import { BrowserDatabases } from '../../../src/client/offline/storage/browser.ts
 import type { Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { system } from '../../../src/client/system.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 test('a database that does not answer is reported after 10 s, until it answers', async () => {
   const env = new VirtualEnv()

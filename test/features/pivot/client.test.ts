@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type WebSocket, WebSocketServer } from 'ws'
 import { peerClient } from '../../../src/features/pivot/server/client.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 const GZIP = { 'content-encoding': 'gzip' }
 const VERSION = '{"snapshot":true,"version":"1f","data":{}}'

@@ -3,7 +3,7 @@ import { pack } from '../../../src/core/codec.ts'
 import { timestampOf } from '../../../src/core/entry.ts'
 import { Resends } from '../../../src/features/pivot/following/resends.ts'
 import { parsePosted } from '../../../src/features/pivot/protocol/wire.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { entry, followed, HOUR_NS, LEADER, ok, scene } from './scene.ts'
 import { goEntry } from './scripted-peer.ts'
 

@@ -6,7 +6,7 @@ import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { PivotPeers } from '../../../src/features/pivot/protocol/peers.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { passTime } from '../../rules/time.ts'
 
 export const LEADER = 'http://leader:1'

@@ -4,7 +4,7 @@ import type { FollowedKey } from '../../../src/features/pivot/following/follower
 import type { PivotStatus } from '../../../src/features/pivot/pivot.ts'
 import { pivotLags, pivotMetrics } from '../../../src/features/pivot/server/metrics.ts'
 import { pivotStatus, standingOf, StatusBoard } from '../../../src/features/pivot/server/status.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { passTime } from '../../rules/time.ts'
 
 const SECOND = { ns: 1_000_000_000n, text: '1970-01-01T00:00:01.000Z' }

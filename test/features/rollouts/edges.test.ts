@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { APP_PATH } from '../../../src/core/rollout.ts'
 import { Probes } from '../../../src/features/rollouts/probes.ts'
 import { Rollouts } from '../../../src/features/rollouts/rollouts.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { disk, remove } from '../../sync/absence.ts'
 import { Loop, loopNode, put } from '../../sync/loop.ts'
 

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { Unshared } from '../../../src/features/status/server/unshared.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { passTime } from '../../rules/time.ts'
 
 test('unshared entries are counted in a hundred groups, again after a range delete, and not after the stop', async () => {

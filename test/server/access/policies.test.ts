@@ -18,7 +18,7 @@ import { calledAddress, namesIn, OwnNames } from '../../../src/server/trust/name
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { peerHeaders } from '../../../src/server/trust/credentials.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { refusal } from '../client.ts'
 import { directory } from '../directory.ts'
 import { containing, logbook } from '../logbook.ts'

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { Holder } from '../../../src/server/tokens/permissions.ts'
 import { Sessions } from '../../../src/server/tokens/sessions.ts'
 import { Tokens } from '../../../src/server/tokens/tokens.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 function scene() {
   const env = new VirtualEnv()

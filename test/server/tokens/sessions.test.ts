@@ -7,7 +7,7 @@ import { Holder } from '../../../src/server/tokens/permissions.ts'
 import { Sessions } from '../../../src/server/tokens/sessions.ts'
 import { Tokens } from '../../../src/server/tokens/tokens.ts'
 import { EVERYONE } from '../../../src/server/access/access.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { outcomeOf } from '../../state/scene.ts'
 import { directory } from '../directory.ts'
 

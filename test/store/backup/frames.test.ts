@@ -6,7 +6,7 @@ import { pack, type Packable } from '../../../src/core/codec.ts'
 import { allOf } from '../../../src/store/engine.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
-import { VirtualEnv } from '../../../src/testing.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 describe('a backup', () => {
   function frame(content: Packable): Buffer {
