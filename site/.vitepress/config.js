@@ -33,8 +33,7 @@ function slugify(heading) {
 /** Ranks a page with the word in its title first, and chapters above the reference. It runs in the browser. */
 function boostDocument(id, term, { title, titles }) {
   const isInPageTitle = titles.length === 0 && title.toLowerCase().includes(term)
-  const isForLookUp =
-    !id.includes('/docs/') || /\/(reference|coming-from)\/|older-versions/.test(id)
+  const isForLookUp = !id.includes('/docs/') || /\/(reference|coming-from)\//.test(id)
   return (isInPageTitle ? 2 : 1) * (isForLookUp ? 0.4 : 1)
 }
 
