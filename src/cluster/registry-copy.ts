@@ -7,6 +7,8 @@ export interface RegistryContents {
   readonly snapshot: Snapshot
   /** The job keys by slot, without markers. */
   readonly keys: ReadonlyMap<number, readonly string[]>
+  /** The keys in the slot after the last one. Former keepers compare their own directories with one of them. */
+  readonly markers: readonly string[]
   readonly checkpoints: ReadonlyMap<string, string>
   /** No epoch that was granted is higher. */
   readonly epoch: number
@@ -36,10 +38,11 @@ export async function copyRegistry(
   const isEmpty = head.version === 0 && [...found.values()].every((keys) => keys.length === 0)
   if (!(await isUnused(target, head)) || !(isEmpty || found.get(slots)?.includes(marker))) {
     const why =
-      'the target already has a cluster of this name; check --name, or remove that cluster'
+      'the target already has a cluster of this name, which may be newer than this directory; ' +
+      'check --name, and see "Move a registry" in docs/features/cluster.md'
     throw skerryError('REGISTRY_NOT_COPIED', why)
   }
-  await target.addKeys(new Map([[slots, [marker]]]))
+  await target.addKeys(new Map([[slots, [marker, ...source.markers]]]))
   // The epoch goes first, so that none repeats even if members start on half a copy.
   await target.reassert(SESSION, [{ slot: 0, epoch: source.epoch }])
   await target.addKeys(source.keys)

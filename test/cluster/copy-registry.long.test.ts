@@ -34,7 +34,7 @@ test('a shared consumer continues after the move of its registry, and a member t
   await expect.poll(() => handled.length).toBe(1)
   for (const node of [...others, host]) await node.close()
 
-  const flags = ['--data', directories.a, '--prefix', 'shop', '--json']
+  const flags = ['--data', directories.a, '--name', 'my-cluster', '--prefix', 'shop', '--json']
   const { stdout } = await run(['cluster', 'copy-registry', postgres.url, ...flags])
   expect(JSON.parse(stdout)).toEqual({
     name: 'my-cluster',

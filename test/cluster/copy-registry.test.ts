@@ -80,6 +80,23 @@ describe.each([
     expect([again.code, again.stderr]).toEqual([1, expect.stringContaining('already has')])
   })
 
+  test('of a keeper that was behind is reported by one that came further', async () => {
+    const { dataOf, start } = formerKeepers()
+    const name = newName()
+    await copy(database.url, dataOf('c'), name)
+    expect(await reportedLosses(await start('a', database.url, name))).toEqual(['has a newer copy'])
+  })
+
+  test('outdates its source, once the former host has used it', async () => {
+    const { dataOf, start } = formerKeepers()
+    const name = newName()
+    await (await start('a')).close()
+    await copy(database.url, dataOf('a'), name)
+    await (await start('a', database.url, name)).close()
+    const { stderr } = await copy(database.url, dataOf('a'), newName())
+    expect(stderr).toContain('may be missing')
+  })
+
   test('keeps epochs that are ahead of the clock', async () => {
     const name = newName()
     const target = await openTarget(name)
@@ -157,15 +174,14 @@ describe.each([
   })
 
   test('of a restored registry warns, and leaves the loss to be reported', async () => {
-    const { dataOf } = formerKeepers()
+    const { dataOf, start } = formerKeepers()
     const store = await openRegistryStore(join(dataOf('a'), 'cluster'), machineEnv)
     await supersedeEpochs(store, machineEnv)
     await store.close()
     const name = newName()
     const { code, stderr } = await copy(database.url, dataOf('a'), name)
     expect([code, stderr]).toEqual([0, expect.stringContaining('distribute all job keys again')])
-    const markers = await (await openTarget(name)).keysIn([SLOTS.length])
-    expect(markers.get(SLOTS.length)!.join()).not.toContain('distributed')
+    expect(await reportedLosses(await start('b', database.url, name))).toEqual(['has lost data'])
   })
 })
 
@@ -180,6 +196,12 @@ describe('the command', () => {
       const { stderr } = await copy(await unreachable('redis'), dataOf(id))
       expect(stderr).toContain('SKERRY_DATA_DIR_IN_USE')
     }
+  })
+
+  test('needs the name of the cluster, which the directory does not tell', async () => {
+    const flags = ['--data', formerKeepers().dataOf('a')]
+    const { stderr } = await run(['cluster', 'copy-registry', await unreachable('redis'), ...flags])
+    expect(stderr).toContain('--name')
   })
 
   test('refuses a directory without a registry, and creates none', async () => {

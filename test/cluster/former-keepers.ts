@@ -31,8 +31,8 @@ export function formerKeepers(commit: 'abd2df5e' | 'af1b43ed' = 'abd2df5e') {
   const resumed: Omit<Expected, 'madeAtMs'> = { checkpoints: {}, epochs: {} }
 
   /** Starts a node on the directory of a keeper, with a worker that records how its jobs begin. */
-  async function start(id: string, registry?: string): Promise<Server> {
-    const cluster = { name: 'feeds', slots: 64, leaseMs: 400, ...(registry && { registry }) }
+  async function start(id: string, registry?: string, name = 'feeds'): Promise<Server> {
+    const cluster = { name, slots: 64, leaseMs: 400, ...(registry && { registry }) }
     const node = await runningNode({ memory: false, data: dataOf(id), cluster }, env)
     await node.joined()
     await node.cluster.worker(id).run(async (key, { epoch, checkpoint }) => {

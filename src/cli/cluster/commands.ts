@@ -81,7 +81,7 @@ export function addCluster(program: Command): void {
     .command('copy-registry <url>')
     .description('copy the registry of a stopped node to postgres://… or redis://…')
     .requiredOption('--data <dir>', 'data directory of the node that hosts the registry')
-    .option('--name <name>', 'name of the cluster, by default my-cluster')
+    .requiredOption('--name <name>', 'name of the cluster: my-cluster, unless you have set one')
     .option('--prefix <prefix>', 'the option prefix of the cluster, by default skerry')
     .option('--json', 'print JSON')
     .action(async (url: string, flags: CopyFlags) => {

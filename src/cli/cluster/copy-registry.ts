@@ -11,7 +11,7 @@ import { withStoppedRegistry } from './stopped-registry.ts'
 
 export interface CopyFlags {
   readonly data: string
-  readonly name?: string
+  readonly name: string
   readonly prefix?: string
   readonly json?: true
 }

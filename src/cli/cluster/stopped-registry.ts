@@ -72,6 +72,7 @@ async function readStore(store: Store): Promise<RegistryContents | undefined> {
   return {
     snapshot,
     keys,
+    markers: (await registry.keysIn([slots])).get(slots) ?? [],
     checkpoints,
     // The clock counts too, since the directory may be outdated and the target's clock behind.
     epoch: Math.max(table.epoch, Number(machineEnv.now() / NS_PER_MS)),

@@ -4,14 +4,7 @@
 
 import type { Env } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
-import {
-  digestContents,
-  keysPath,
-  raiseEpoch,
-  readTable,
-  supersedeEpochs,
-  TABLE,
-} from './embedded.ts'
+import { digestContents, keysPath, raiseEpoch, readTable, TABLE } from './embedded.ts'
 import type { Registry } from './registry.ts'
 
 const KEEPER = 'cluster/keeper'
@@ -53,23 +46,14 @@ export async function convertKeeper(store: Store, env: Env): Promise<void> {
   await store.write([...rows].map(([path, text]) => ({ path, decide: () => text })))
 }
 
-/**
- * Compares the store of a keeper with the registry that was made from the store of another one. Also marks the store as
- * outdated, so that a later start on it reports a loss, and repeats no epoch.
- * @returns true if the store has changes that the registry lacks
- */
-export async function supersedeKeeper(
-  store: Store,
-  registry: Registry,
-  env: Env,
-): Promise<boolean> {
+/** True if this is the store of a keeper, and has changes that the registry, made from another one's, lacks. */
+export async function isKeeperAhead(store: Store, registry: Registry, env: Env): Promise<boolean> {
   const keeper = await readKeeperRow(store)
   const table = await readTable(store)
   if (keeper === undefined || table === undefined) return false
   const markers = (await registry.keysIn([table.slots])).get(table.slots)
   const marker = markers?.find((text) => text.startsWith(MARKER))
   if (marker === undefined) return false
-  if (!table.isRewound) await supersedeEpochs(store, env)
   const used = JSON.parse(marker.slice(MARKER.length)) as Progress
   const { term, index } = keeper.position
   const isFurther = term > used.term || (term === used.term && index > used.index)

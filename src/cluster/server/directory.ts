@@ -3,7 +3,8 @@ import type { Env } from '../../core/env.ts'
 import { holdsData } from '../../store/backup/directory.ts'
 import { LocalStore } from '../../store/local.ts'
 import { openEngine } from '../../store/sqlite.ts'
-import { convertKeeper, supersedeKeeper } from '../registry/former-keeper.ts'
+import { readTable, supersedeEpochs } from '../registry/embedded.ts'
+import { convertKeeper, isKeeperAhead } from '../registry/former-keeper.ts'
 import type { Registry } from '../registry/registry.ts'
 
 /** Opens or creates the store of an embedded registry. */
@@ -22,7 +23,11 @@ export async function holdsDatabase(directory: string): Promise<boolean> {
   return existsSync(directory) && holdsData(directory)
 }
 
-/** Runs {@link supersedeKeeper} on the directory of a node that does not host its registry. */
+/**
+ * Marks the registry in the directory of a node that uses another one as outdated, so that a later start on it, or a
+ * copy of it, reports a loss and repeats no epoch.
+ * @returns true if it is a keeper's, and has changes that `registry` lacks
+ */
 export async function supersedeDirectory(
   directory: string,
   registry: Registry,
@@ -31,7 +36,8 @@ export async function supersedeDirectory(
   if (!(await holdsDatabase(directory))) return false
   const store = await LocalStore.open(await openEngine(directory), env)
   try {
-    return await supersedeKeeper(store, registry, env)
+    if (!(await readTable(store))?.isRewound) await supersedeEpochs(store, env)
+    return await isKeeperAhead(store, registry, env)
   } finally {
     await store.close()
   }
