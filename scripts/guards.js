@@ -11,6 +11,7 @@ export const GUARDS = {
     files: [
       'src/cluster/registry-copy.ts',
       'src/cluster/registry/former-keeper.ts',
+      'src/cluster/server/other-hosts.ts',
       'src/cli/cluster/stopped-registry.ts',
     ],
     tests: ['test/cluster/{copy-registry,former-keepers}.test.ts'],

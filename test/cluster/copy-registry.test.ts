@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { withStoppedRegistry } from '../../src/cli/cluster/stopped-registry.ts'
 import { copyRegistry } from '../../src/cluster/registry-copy.ts'
-import { supersedeEpochs } from '../../src/cluster/registry/embedded.ts'
+import { EmbeddedRegistry, supersedeEpochs } from '../../src/cluster/registry/embedded.ts'
 import type { Registry } from '../../src/cluster/registry/registry.ts'
 import { openRegistryStore } from '../../src/cluster/server/directory.ts'
 import { registryClient } from '../../src/cluster/server/registries.ts'
@@ -174,14 +174,62 @@ describe.each([
   })
 
   test('of a restored registry warns, and leaves the loss to be reported', async () => {
-    const { dataOf, start } = formerKeepers()
+    const { dataOf } = formerKeepers()
     const store = await openRegistryStore(join(dataOf('a'), 'cluster'), machineEnv)
     await supersedeEpochs(store, machineEnv)
     await store.close()
     const name = newName()
     const { code, stderr } = await copy(database.url, dataOf('a'), name)
     expect([code, stderr]).toEqual([0, expect.stringContaining('distribute all job keys again')])
-    expect(await reportedLosses(await start('b', database.url, name))).toEqual(['has lost data'])
+    const target = await openTarget(name)
+    const markers = new KeyMarkers(target, SLOTS.length)
+    const life = (await target.head()).life!
+    await markers.add('lost', life)
+    expect(await markers.areKeysLost(life)).toBe(true)
+  })
+})
+
+describe('a copy', () => {
+  test.each<[string, (target: EmbeddedRegistry) => unknown, string]>([
+    [
+      'grants leases',
+      async (target) => target.endRecovery(0, (await target.head()).run),
+      'already has',
+    ],
+    [
+      'refuses a checkpoint',
+      (target) => vi.spyOn(target, 'saveCheckpoint').mockResolvedValueOnce('moved'),
+      'has restarted',
+    ],
+    [
+      'restarts',
+      async (target) => {
+        const head = await target.head()
+        vi.spyOn(target, 'head').mockResolvedValueOnce({ ...head, run: 'earlier' })
+      },
+      'has restarted',
+    ],
+  ])('fails if its target %s', async (_, disturb, message) => {
+    const target = new EmbeddedRegistry(machineEnv, { shared: true })
+    await target.open(SLOTS.length)
+    await disturb(target)
+    await expect(
+      withStoppedRegistry(formerKeepers().dataOf('a'), (source) => copyRegistry(source, target)),
+    ).rejects.toThrow(message)
+  })
+
+  test('keeps a stored epoch that is ahead of the clock, and a loss that was not made good', async () => {
+    const data = formerKeepers().dataOf('a')
+    const openStore = () => openRegistryStore(join(data, 'cluster'), machineEnv)
+    const registry = new EmbeddedRegistry(machineEnv, { openStore, shared: true })
+    await registry.open(SLOTS.length)
+    const epoch = Date.now() + 1000 * 86_400_000
+    await registry.reassert({ session: 's', worker: 'a' }, [{ slot: 0, epoch }])
+    await registry.removeKeys(await registry.keysIn([SLOTS.length]))
+    await new KeyMarkers(registry, SLOTS.length).add('lost', (await registry.head()).life!)
+    await registry.close()
+    const source = await withStoppedRegistry(data, async (contents) => contents)
+    expect(source).toMatchObject({ epoch, isWhole: false })
   })
 })
 

@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { EmbeddedRegistry, readTable } from '../../src/cluster/registry/embedded.ts'
@@ -6,6 +8,7 @@ import { openRegistryStore, supersedeDirectory } from '../../src/cluster/server/
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
+import { freePort } from '../support/free-port.ts'
 import { formerKeepers, reportedLosses } from './former-keepers.ts'
 
 async function changeRows(data: string, changes: Record<string, object>): Promise<void> {
@@ -15,6 +18,11 @@ async function changeRows(data: string, changes: Record<string, object>): Promis
     await store.write([{ path, decide: () => JSON.stringify({ ...row, ...change }) }])
   }
   await store.close()
+}
+
+/** Changes the port under which a keeper's directory lists a member. */
+function moveMember(data: string, id: 'a' | 'b', port: number): Promise<void> {
+  return changeRows(data, { [`cluster/members/00${id.charCodeAt(0).toString(16)}`]: { port } })
 }
 
 async function openRegistry(data: string, env = machineEnv) {
@@ -31,6 +39,38 @@ test('a former keeper hosts the registry: all jobs resume at their checkpoints, 
   const nodes = [host, await start('b', host.url), await start('c', host.url)]
   await expectAllResumed()
   for (const node of nodes) expect(await reportedLosses(node)).toEqual([])
+})
+
+test('a former keeper does not host the registry beside another one, even while that restarts', async () => {
+  const { dataOf, listen, start } = formerKeepers()
+  const port = await freePort()
+  await moveMember(dataOf('a'), 'b', port)
+  const first = await start('b', undefined, 'feeds', port)
+  const second = await listen('a')
+  const refusal = () => second.status().cluster?.lastError
+  await expect.poll(refusal).toContain("the member 'b' hosts")
+
+  await first.close()
+  // A program that is no node takes the address. Its second health check shows that an attempt has ended.
+  const paths: unknown[] = []
+  const stranger = createServer(({ url }, response) => response.end(String(paths.push(url))))
+  onTestFinished(() => void stranger.close())
+  await once(stranger.listen(port, '127.0.0.1'), 'listening')
+  await expect.poll(() => paths.slice(0, 2)).toEqual(['/readyz', '/readyz'])
+  expect(second.status().cluster?.state).toBe('joining')
+  await once(stranger.close(), 'close')
+
+  await start('b', second.url, 'feeds', port)
+  await second.joined()
+})
+
+test('a former keeper does not host the registry beside one that waits to do so', async () => {
+  const { dataOf, listen, start } = formerKeepers()
+  const portOf = ({ url }: { url: string }) => Number(new URL(url).port)
+  await moveMember(dataOf('b'), 'a', portOf(await start('a')))
+  await moveMember(dataOf('c'), 'b', portOf(await listen('b')))
+  const third = await listen('c')
+  await expect.poll(() => third.status().cluster?.lastError).toContain("the member 'b' hosts")
 })
 
 test.each(['abd2df5e', 'af1b43ed'] as const)(

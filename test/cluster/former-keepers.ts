@@ -30,12 +30,17 @@ export function formerKeepers(commit: 'abd2df5e' | 'af1b43ed' = 'abd2df5e') {
   env.now = () => BigInt(expected.madeAtMs + Math.floor(env.monotonicMs())) * 1_000_000n
   const resumed: Omit<Expected, 'madeAtMs'> = { checkpoints: {}, epochs: {} }
 
-  /** Starts a node on the directory of a keeper, with a worker that records how its jobs begin. */
-  async function start(id: string, registry?: string, name = 'feeds'): Promise<Server> {
+  /** Starts a node on the directory of a keeper. */
+  function listen(id: string, registry?: string, name = 'feeds', port = 0): Promise<Server> {
     const cluster = { name, slots: 64, leaseMs: 400, ...(registry && { registry }) }
-    const node = await runningNode({ memory: false, data: dataOf(id), cluster }, env)
+    return runningNode({ memory: false, data: dataOf(id), cluster, port }, env)
+  }
+
+  /** Also waits until the node has joined, and starts a worker that records how its jobs begin. */
+  async function start(...given: Parameters<typeof listen>): Promise<Server> {
+    const node = await listen(...given)
     await node.joined()
-    await node.cluster.worker(id).run(async (key, { epoch, checkpoint }) => {
+    await node.cluster.worker(node.id).run(async (key, { epoch, checkpoint }) => {
       resumed.epochs[key] = Math.min(epoch, resumed.epochs[key] ?? Infinity)
       resumed.checkpoints[key] = await checkpoint.get()
     })
@@ -53,7 +58,7 @@ export function formerKeepers(commit: 'abd2df5e' | 'af1b43ed' = 'abd2df5e') {
     expectHigherEpochs()
   }
 
-  return { dataOf, env, expected, resumed, start, expectHigherEpochs, expectAllResumed }
+  return { dataOf, env, expected, resumed, listen, start, expectHigherEpochs, expectAllResumed }
 }
 
 /** Asks a node whether it has a newer copy of the registry, and whether the registry has lost job keys. */

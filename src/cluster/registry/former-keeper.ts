@@ -4,7 +4,15 @@
 
 import type { Env } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
-import { digestContents, keysPath, raiseEpoch, readTable, TABLE } from './embedded.ts'
+import type { Member } from '../member.ts'
+import {
+  digestContents,
+  EmbeddedRegistry,
+  keysPath,
+  raiseEpoch,
+  readTable,
+  TABLE,
+} from './embedded.ts'
 import type { Registry } from './registry.ts'
 
 const KEEPER = 'cluster/keeper'
@@ -26,13 +34,21 @@ interface Progress {
   readonly digest: string
 }
 
+/** Rejects to keep a keeper's store as it is. It gets the members that the store lists. */
+export type ConversionCheck = (members: readonly Member[]) => Promise<void>
+
 /** Turns the store of a keeper into that of an embedded registry, in one write. Leaves any other store as it is. */
-export async function convertKeeper(store: Store, env: Env): Promise<void> {
+export async function convertKeeper(
+  store: Store,
+  env: Env,
+  check?: ConversionCheck,
+): Promise<void> {
   const keeper = await readKeeperRow(store)
   if (keeper === undefined) return
   const rows = new Map<string, string | null>([[KEEPER, null]])
   const table = await readTable(store)
   if (table !== undefined) {
+    await check?.(await readMembers(store, env, table.slots))
     const isRewound = Boolean(table.isRewound || keeper.mayHaveForgotten || keeper.hasHoles)
     // The other keepers may have granted epochs that this one has not heard of.
     rows.set(TABLE, JSON.stringify({ ...table, epoch: raiseEpoch(table, env), isRewound }))
@@ -61,6 +77,12 @@ export async function isKeeperAhead(store: Store, registry: Registry, env: Env):
   if (!isFurther || table.version < used.version) return false
   // Each stop of a keeper takes the others further, even if no job has saved anything since.
   return (await digestContents(store, env, table.slots)) !== used.digest
+}
+
+async function readMembers(store: Store, env: Env, slots: number): Promise<readonly Member[]> {
+  const registry = new EmbeddedRegistry(env, { openStore: async () => store })
+  await registry.open(slots)
+  return (await registry.read()).members
 }
 
 async function readKeeperRow(store: Store): Promise<KeeperRow | undefined> {

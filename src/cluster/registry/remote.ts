@@ -144,6 +144,13 @@ export class RemoteRegistry extends RegistryProxy {
   }
 }
 
+/** True if a node hosts the registry, even if that is not open yet. Undefined if the node does not tell. */
+export async function hostsRegistry(options: RemoteOptions): Promise<boolean | undefined> {
+  const reply = await postToRegistry(options, requestText('head', []), false).catch(() => undefined)
+  if (reply?.status === 200 || reply?.body.includes('"SKERRY_CLUSTER_JOINING"')) return true
+  return reply?.body.includes('"SKERRY_REGISTRY_ELSEWHERE"') ? false : undefined
+}
+
 /** Errors that are passed on unchanged, since a retry won't help. */
 const PERMANENT_ERRORS: readonly ErrorCode[] = [
   'SKERRY_CLUSTER_MISMATCH',
@@ -160,7 +167,7 @@ function refusal(answer: unknown, status: number): Error {
 function postToRegistry(
   { url, name, headers, tls }: RemoteOptions,
   body: string,
-  agents: Agents,
+  agents: Agents | false,
 ): Promise<Reply> {
   const path = pathOf(REGISTRY_PATH, name)
   return exchange({

@@ -4,14 +4,18 @@ import { holdsData } from '../../store/backup/directory.ts'
 import { LocalStore } from '../../store/local.ts'
 import { openEngine } from '../../store/sqlite.ts'
 import { readTable, supersedeEpochs } from '../registry/embedded.ts'
-import { convertKeeper, isKeeperAhead } from '../registry/former-keeper.ts'
+import { type ConversionCheck, convertKeeper, isKeeperAhead } from '../registry/former-keeper.ts'
 import type { Registry } from '../registry/registry.ts'
 
 /** Opens or creates the store of an embedded registry. */
-export async function openRegistryStore(directory: string, env: Env): Promise<LocalStore> {
+export async function openRegistryStore(
+  directory: string,
+  env: Env,
+  check?: ConversionCheck,
+): Promise<LocalStore> {
   const store = await LocalStore.open(await openEngine(directory), env)
   try {
-    await convertKeeper(store, env)
+    await convertKeeper(store, env, check)
   } catch (error) {
     await store.close()
     throw error
