@@ -2,9 +2,10 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { EmbeddedRegistry, readTable } from '../../src/cluster/registry/embedded.ts'
 import { openRegistryStore, supersedeDirectory } from '../../src/cluster/server/directory.ts'
+import { skerryError } from '../../src/core/errors.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
@@ -99,6 +100,18 @@ test('a keeper that came further, but stored nothing else, has no newer copy', a
   await changeRows(dataOf('b'), { 'cluster/keeper': { position: { term: 9, index: 99 } } })
   const { registry } = await openRegistry(dataOf('a'))
   expect(await supersedeDirectory(join(dataOf('b'), 'cluster'), registry, env)).toBe(false)
+})
+
+test('a keeper does not join before it could compare its copy', async () => {
+  const { dataOf, env, listen } = formerKeepers()
+  const { registry } = await openRegistry(dataOf('c'), env)
+  const outage = vi.spyOn(registry, 'keysIn')
+  outage.mockRejectedValue(skerryError('REGISTRY_UNAVAILABLE', 'cut off'))
+  const node = await listen('a', registry)
+  await expect.poll(() => node.status().cluster?.lastError).toContain('cut off')
+  outage.mockRestore()
+  await node.joined()
+  expect(await reportedLosses(node)).toEqual(['has a newer copy'])
 })
 
 test('no keeper has a newer copy than one that went on alone', async () => {

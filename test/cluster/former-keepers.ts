@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
+import type { Registry } from '../../src/cluster/registry/registry.ts'
 import type { Server } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -31,7 +32,12 @@ export function formerKeepers(commit: 'abd2df5e' | 'af1b43ed' = 'abd2df5e') {
   const resumed: Omit<Expected, 'madeAtMs'> = { checkpoints: {}, epochs: {} }
 
   /** Starts a node on the directory of a keeper. */
-  function listen(id: string, registry?: string, name = 'feeds', port = 0): Promise<Server> {
+  function listen(
+    id: string,
+    registry?: string | Registry,
+    name = 'feeds',
+    port = 0,
+  ): Promise<Server> {
     const cluster = { name, slots: 64, leaseMs: 400, ...(registry && { registry }) }
     return runningNode({ memory: false, data: dataOf(id), cluster, port }, env)
   }
