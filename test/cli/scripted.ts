@@ -9,14 +9,10 @@ import { run } from './in-process.ts'
 
 export type Answer = object | string | readonly [status: number, body: string, headers?: object]
 
-const RECENT_DOCUMENT = JSON.stringify({ paths: { '/_skerry/devices': {} } })
-
 /** Runs a command against a server that gives these answers in turn, and then the last one again. */
 export async function ran(command: string, ...answers: Answer[]) {
   const asked: string[] = []
   const server = createServer((request, response) => {
-    if (request.url === '/openapi.json')
-      return void response.writeHead(200, { [NODE_HEADER]: 'node' }).end(RECENT_DOCUMENT)
     void text(request).then((sent) => {
       const answer = answers[asked.length] ?? answers.at(-1) ?? {}
       const isProbe = /^\/_skerry\/(node|events\/-)$/.test(request.url!)

@@ -61,7 +61,7 @@ function browser(options: current.ClientOptions = {}) {
   const rows = async () => {
     const read = (engine: MemoryEngine) => engine.read(['copies'], ({ copies }) => copies.all())
     const all = await Promise.all([...engines.values()].map(read))
-    return all.flat() as { pattern: string; lines?: string }[]
+    return all.flat() as { pattern: string; lines?: string; generation?: string }[]
   }
   /** Lists the blocks that hold a text, by the first word of their keys. */
   const blocksWith = async (text: string) => {
@@ -126,6 +126,24 @@ test('a version that a tab of 0.3.0 has rolled back, as after a restore, does no
     expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, 'partial'])
     await visit(current, restored)
   }
+})
+
+test('a tab that has dropped the other blocks adopts no complete list from a tab of 0.3.0 that still has them', async () => {
+  const { leftByOldTab, open, rows } = browser()
+  await leftByOldTab('rolled back')
+  const { generation } = (await rows()).find((row) => row.generation)!
+  const tab = open(current)
+  await tab.list('notes/*')
+  // The message of a save by 0.3.0, whose list also has the entries of the other blocks.
+  const atMs = Date.now()
+  const line = ['notes/1', '1700000000000000000', '1800000000000000000', '"changed"', 'shop', atMs]
+  const coverage = { target: 'notes/*', globs: ['notes/*'], conditions: [], atMs, pinnedAtMs: 0 }
+  const oldTab = new BroadcastChannel('skerry app\nentries')
+  onTestFinished(() => oldTab.close())
+  oldTab.postMessage({ generation, lines: [line], coverages: [coverage] })
+  await expect.poll(async () => (await tab.get('notes/1'))?.data).toBe('changed')
+  const list = await tab.list('notes/*')
+  expect([dataOf(list), list.complete]).toEqual([{ 1: 'changed' }, false])
 })
 
 test('a device without room for the new layout evicts nothing for it', async () => {
