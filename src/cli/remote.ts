@@ -40,9 +40,6 @@ export interface RemoteFeature {
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
-/** No response names a node's release. Nodes that have this route read every query and import as this one does. */
-const RECENT_ROUTE = '/_skerry/devices'
-
 const DEFAULT_TIMEOUT_MS = 30_000
 
 const TOO_LATE = 'it took too long to answer; --timeout-ms sets how long to wait'
@@ -130,15 +127,6 @@ export class Remote {
       yield page
       after = (JSON.parse(page) as { next?: string | number }).next?.toString()
     } while (after !== undefined)
-  }
-
-  /**
-   * Refuses a node that would ignore parts of a request, such as a condition, and so list or change too much.
-   * @throws SKERRY_NODE_TOO_OLD, and as {@link ask} does
-   */
-  async assertRecent(): Promise<void> {
-    const document = await this.text('GET', '/openapi.json')
-    if (!document.includes(`"${RECENT_ROUTE}"`)) throw skerryError('NODE_TOO_OLD', this.url)
   }
 
   /**

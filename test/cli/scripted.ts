@@ -4,10 +4,12 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
 import { NODE_HEADER } from '../../src/core/headers.ts'
-import { SOURCE_HEADER } from '../../src/core/query/words.ts'
+import { HINTS_HEADER, SOURCE_HEADER } from '../../src/core/query/words.ts'
 import { run } from './in-process.ts'
 
 export type Answer = object | string | readonly [status: number, body: string, headers?: object]
+
+const HEADERS = { [NODE_HEADER]: 'node', [SOURCE_HEADER]: 'index', [HINTS_HEADER]: '[]' }
 
 /** Runs a command against a server that gives these answers in turn, and then the last one again. */
 export async function ran(command: string, ...answers: Answer[]) {
@@ -21,7 +23,7 @@ export async function ran(command: string, ...answers: Answer[]) {
       const isWhole = Array.isArray(answer) && typeof answer[0] === 'number'
       const json = typeof answer === 'string' ? answer : JSON.stringify(answer)
       const [status, body, headers] = (isWhole ? answer : [200, json]) as [number, string, object?]
-      const own = status === 200 && { [NODE_HEADER]: 'node', [SOURCE_HEADER]: 'index' }
+      const own = status === 200 && HEADERS
       response.writeHead(status, { ...own, ...headers }).end(body)
     })
   })

@@ -1,45 +1,98 @@
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer, request, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { NODE_HEADER } from '../../src/core/headers.ts'
+import { HINTS_HEADER, SOURCE_HEADER } from '../../src/core/query/words.ts'
 import { releasedBuild } from '../released/builds.ts'
+import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
 
-/** Starts a node with one article, and returns commands that an old node could misread. */
-async function shopOf(commit: '5e9ff9c4' | 'abd2df5e') {
+const LIST = 'list articles/* --where tags:keys:has:green'
+const SEARCH = 'count articles/* --search tea --search-fields name'
+const DELETE = 'delete articles/* --where tags:keys:has:green'
+const MERGE = 'import ENTRIES'
+const REPLACE = 'import TABLE --into articles/*'
+
+/** Runs a command, with a small file in the place of ENTRIES or TABLE. */
+function runAt(url: string, command: string) {
+  const files: Record<string, string> = {
+    ENTRIES: '{"path":"articles/pot","created":1,"updated":0,"data":{}}\n',
+    TABLE: 'id,name\ncup,Cup\n',
+  }
+  const args = command.split(' ').map((word) => {
+    if (files[word] === undefined) return word
+    const file = join(scratchDir(), word === 'TABLE' ? 'table.csv' : 'entries.ndjson')
+    writeFileSync(file, files[word])
+    return file
+  })
+  return run([...args, '--url', url])
+}
+
+async function served(listener: RequestListener): Promise<string> {
+  const server = createServer(listener)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+async function releasedNode(commit: '5e9ff9c4' | 'abd2df5e') {
   const node = await (await releasedBuild(commit)).createServer({ port: 0, memory: true })
   onTestFinished(() => node.close())
   await node.listen()
-  await node.state.set('articles/tea', { tags: { green: true } })
-  const [entries, table] = ['entries.ndjson', 'table.csv'].map((name) => join(scratchDir(), name))
-  writeFileSync(entries!, '{"path":"articles/pot","created":1,"updated":0,"data":{}}\n')
-  writeFileSync(table!, 'id,name\ncup,Cup\n')
-  const commands = [
-    ['list', 'articles/*', '--where', 'tags:keys:has:green'],
-    ['count', 'articles/*', '--search', 'tea', '--search-fields', 'name'],
-    ['delete', 'articles/*', '--where', 'tags:keys:has:green'],
-    ['import', entries!, '--skip-deleted'],
-    ['import', table!, '--into', 'articles/*'],
-  ]
-  return { node, commands: commands.map((command) => [...command, '--url', node.url]) }
+  return node
 }
 
-test('queries, deletes by condition and imports refuse a node of 0.5.0, whose data can still be exported', async () => {
-  const { node, commands } = await shopOf('5e9ff9c4')
-  for (const command of commands)
-    expect(await run(command), command.join(' ')).toMatchObject({
-      stdout: '',
-      stderr: expect.stringMatching(/^SKERRY_NODE_TOO_OLD/m) as string,
-    })
-  expect(await node.state.keys()).toEqual(['articles/tea'])
+// Each row imitates the answer of a node that lacks what the command needs.
+test.each([
+  [LIST, SOURCE_HEADER, '[]', []],
+  [SEARCH, HINTS_HEADER, '{"count":1}', []],
+  [DELETE, SOURCE_HEADER, '{"count":1}', []],
+  [MERGE, SOURCE_HEADER, '{"entries":0,"changed":0}', ['/_skerry/import?skipDeleted=true']],
+  [REPLACE, SOURCE_HEADER, '[{"changed":[],"removed":[],"counts":[]}]', ['/_skerry/compare']],
+])('skerry %s refuses a node that is too old, and writes nothing', async (...row) => {
+  const [command, header, answer, harmless] = row
+  const posted: unknown[] = []
+  const url = await served(({ method, url }, response) => {
+    if (method !== 'GET') posted.push(url)
+    response.writeHead(200, { [NODE_HEADER]: 'old', [header]: '[]' }).end(answer)
+  })
+  const { stdout, stderr } = await runAt(url, command)
+  expect(stderr).toMatch(/^SKERRY_NODE_TOO_OLD/m)
+  expect([stdout, posted]).toEqual(['', harmless])
+})
+
+test('a node of 0.5.0 refuses a condition on a set instead of misreading it, and its data can be exported', async () => {
+  const node = await releasedNode('5e9ff9c4')
+  await node.state.set('articles/tea', { tags: { green: true } })
+  for (const command of [LIST, DELETE])
+    expect(await runAt(node.url, command), command).toMatchObject({ code: 1, stdout: '' })
   const exported = await run(['export', join(scratchDir(), 'all.ndjson'), '--url', node.url])
   expect(exported.stderr).toBe('1 entry exported\n')
 })
 
-test('they work at a node of 0.8.0', async () => {
-  const { node, commands } = await shopOf('abd2df5e')
-  for (const command of commands)
-    expect(await run(command), command.join(' ')).toMatchObject({ code: 0 })
-  const keys = await node.state.keys()
-  expect([keys.includes('articles/tea'), keys.includes('articles/cup')]).toEqual([false, true])
+test.each([
+  ['this release', () => runningNode()],
+  ['0.8.0', () => releasedNode('abd2df5e')],
+])('the commands work at a node of %s, behind a proxy for their routes alone', async (_, start) => {
+  const node = await start()
+  await node.state.set('articles/tea', { tags: { green: true } })
+  await node.state.set('articles/cup', { name: 'Mug' })
+  const proxy = await served((asked, response) => {
+    const { url = '', method, headers } = asked
+    if (!/^\/(articles|_skerry\/(node|batch|import|compare))\b/.test(url))
+      return void response.writeHead(404).end()
+    asked.pipe(
+      request(node.url + url, { method, headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      ),
+    )
+  })
+  for (const command of [LIST, SEARCH, DELETE, MERGE, REPLACE])
+    expect(await runAt(proxy, command), command).toMatchObject({ code: 0 })
+  expect((await node.state.keys()).sort()).toEqual(['articles/cup', 'articles/pot'])
+  expect((await node.state.get('articles/cup'))?.data).toMatchObject({ name: 'Cup' })
 })

@@ -166,6 +166,7 @@ async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<voi
   if (flags.where === undefined) return write('DELETE', path, flags, {})
   // Counting first refuses a node that is too old, and prints the hints, which a delete does not get.
   await find(path, flags, { count: 'true' })
+  // A node that lacks a condition refuses it in a batch. In a URL, it might ignore it and delete all.
   const body = exactJson([{ op: 'delete', path, where: whereOf(flags.where) }])
   const target = withQuery('/_skerry/batch', {
     commit: flags.commit,

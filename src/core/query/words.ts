@@ -10,7 +10,7 @@ export const SOURCE_HEADER = 'skerry-source'
 /** The response header with the hints of a query, as a JSON array. */
 export const HINTS_HEADER = 'skerry-hints'
 
-/** The response header that confirms a search. Commands up to 0.8.0 refuse a response without it. */
+/** The response header that confirms a search. A node without searches would list everything. */
 export const SEARCH_HEADER = 'skerry-search'
 
 const SIGNS: Readonly<Record<string, string>> = {

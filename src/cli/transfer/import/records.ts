@@ -62,7 +62,6 @@ export async function importRecords(
     const why = 'no record has an id by which to find its entry; name the column by --id'
     throw skerryError('OPTION_INVALID', '--update', true, why)
   }
-  if (!options.dryRun) await remote.assertRecent()
   const effects = await effectsOf(records, file, options, remote)
   const { writes, sentences, fields, takesAway } = effects
   const unchecked = await validate(writes, file, options, remote)
@@ -109,7 +108,7 @@ async function effectsOf(
     compared = await compare(records, remote)
   } catch (error) {
     if (!(error instanceof SkerryError)) throw error
-    if (update) throw error
+    if (update || error.code === 'SKERRY_NODE_TOO_OLD') throw error
     // A token may write without the permission to read, and a dry run needs no node.
     return {
       writes: records,
@@ -225,8 +224,12 @@ async function compare(records: readonly PathRecord[], remote: Remote): Promise<
         const answer: unknown = JSON.parse(await post(remote, '/_skerry/compare', rest))
         if (!Array.isArray(answer) || answer.length === 0)
           throw skerryError('ANSWER_INVALID', 'it compares no record')
-        for (const [at, each] of (answer as (Comparison | null)[]).entries())
-          if (each) compared.set(rest[at]!, each)
+        for (const [at, each] of (answer as (Comparison | null)[]).entries()) {
+          if (!each) continue
+          // Without the version, the import would overwrite what others write meanwhile.
+          if (each.version === undefined) throw skerryError('NODE_TOO_OLD', remote.url)
+          compared.set(rest[at]!, each)
+        }
         rest = rest.slice(answer.length)
         progress.reach((done += answer.length))
       }
