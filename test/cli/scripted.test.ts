@@ -326,3 +326,12 @@ describe('import --into', () => {
     expect((await imported(name, contents, flags)).lines.join('\n')).toMatch(expected)
   })
 })
+
+test('skerry revert gives the real cause where a node of 0.8.0 sends a substitute', async () => {
+  const caveats = { caveats: ['no-earlier-version'], exactCaveats: ['other-revert'] }
+  const path = { path: 'a/1', outcome: 'left', fields: [], numbers: [], uncertain: [], ...caveats }
+  const counts = { alreadyReverted: 0, onlyReverts: 0, until: 0 }
+  const page = { paths: [path], evicted: [], unrecovered: [], unconfirmed: [], ...counts }
+  const { lines } = await ran('revert a/* --since 2020-01-01 --dry-run', page)
+  expect(lines.join()).toContain("can't be combined with an earlier one")
+})

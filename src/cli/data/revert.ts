@@ -1,12 +1,14 @@
 import type { Command } from 'commander'
 import { naming } from '../../core/errors/excerpt.ts'
 import { assertKey } from '../../core/path.ts'
-import { type RevertedPath, type RevertPage, type UnseenPeers } from '../../core/revert-report.ts'
+import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, escapeLine, print, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { warnOfUserId } from './user-id.ts'
+
+type SentPath = RevertedPath & { readonly exactCaveats?: RevertedPath['caveats'] }
 
 interface RevertFlags extends RemoteFlags {
   readonly since: string
@@ -152,7 +154,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
       throw error
     })
     page = JSON.parse(text) as RevertPage & Report
-    paths.push(...page.paths)
+    paths.push(...page.paths.map(withExactCaveats))
     first ??= page
     alreadyReverted += page.alreadyReverted
     onlyReverts += page.onlyReverts
@@ -165,6 +167,11 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
 
 function isWritten({ outcome }: RevertedPath): boolean {
   return outcome !== 'left' && outcome !== 'refused'
+}
+
+/** A node of 0.8.0 sends a substitute in the place of some caveats, whose advice would be wrong. */
+function withExactCaveats({ exactCaveats, ...path }: SentPath): RevertedPath {
+  return { ...path, caveats: exactCaveats ?? path.caveats }
 }
 
 /** True if the path makes the command exit with 1. */
