@@ -1,6 +1,8 @@
 import { Command } from 'commander'
 import { expect, test } from 'vitest'
 import { addCommands } from '../../src/cli/commands.ts'
+import { toOptionName } from '../../src/cli/option-name.ts'
+import { isRemoved } from '../../src/core/removed.ts'
 import { read } from '../repo/sources.ts'
 import { blocks, blocksOf, isNamed, NOT_RUN, PAGES, RUN_ELSEWHERE } from './blocks.ts'
 
@@ -65,7 +67,8 @@ test('the parser takes each printed command, and that of the systemd unit', asyn
   expect(await complaints([...shell, read('deploy/skerry.service')])).toEqual([])
 })
 
-const quoted = PAGES.flatMap((page) => {
+// The changelog also names what no longer works.
+const quoted = PAGES.filter((page) => page !== 'CHANGELOG.md').flatMap((page) => {
   const prose = read(page).replaceAll(/```.*?```/gs, '')
   return Array.from(prose.matchAll(/`([^`\n]+)`/g), ([, text = '']) => text)
 })
@@ -82,7 +85,7 @@ test('the parser knows each command that a sentence names', async () => {
   ).toEqual([])
 })
 
-test('each flag that a sentence names exists', async () => {
+test('each flag that a sentence names exists, or fails with its upgrade step', async () => {
   const ofSimulator = ['--seed', '--runs', '--scenario', '--trace', '--list']
   const ofOthers = ['--max-old-space-size', '--format', '--single-transaction', '--clean']
   const own = allBelow(await parser()).flatMap(({ options }) => options.map(({ long }) => long))
@@ -91,5 +94,5 @@ test('each flag that a sentence names exists', async () => {
   const performance = read('docs/performance.md')
   const named = quoted.filter((text) => !performance.includes(`\`${text}\``))
   const flags = named.flatMap((text) => /^--[a-z-]+/.exec(text) ?? [])
-  expect(flags.filter((flag) => !known.has(flag))).toEqual([])
+  expect(flags.filter((flag) => !known.has(flag) && !isRemoved(toOptionName(flag)))).toEqual([])
 })
