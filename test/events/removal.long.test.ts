@@ -58,7 +58,7 @@ test('old machines are decommissioned one by one, and no event is lost', async (
   await start('e2')
   expect(await skerry(host, 'cluster decommission h')).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/hosts the registry; first restart all members/) as string,
+    stderr: expect.stringMatching(/hosts the registry; .*cluster copy-registry/) as string,
   })
   expect((await skerry(host, 'cluster decommission e1')).stdout).toMatch(
     /^e1 is decommissioned: the other members have its 30 events .* It may be stopped/,
