@@ -4,25 +4,18 @@ import type { ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import Fastify from 'fastify'
 import { describe, expect, test, vi } from 'vitest'
 import type { Asked } from '../../../src/cli/remote.ts'
 import { skerryError } from '../../../src/core/errors.ts'
 import { ImportRequests } from '../../../src/cli/transfer/import/requests.ts'
 import { allBytes } from '../../../src/cli/transfer/import/source.ts'
 import { PLACE_HEADER } from '../../../src/features/transfer/headers.ts'
-import { Imports } from '../../../src/features/transfer/parts.ts'
 import { ImportOrder } from '../../../src/features/transfer/server/import-order.ts'
-import { transferRoutes } from '../../../src/features/transfer/server/routes.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
-import type { Store } from '../../../src/store/store.ts'
-import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir, SkerryCommand } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { ran } from '../../cli/scripted.ts'
 import { TERMINAL } from '../../cli/terminal.ts'
-import { EVERYONE } from '../../../src/server/access/access.ts'
-import { Capacity } from '../../../src/server/access/capacity.ts'
 import { runningNode } from '../../server/running.ts'
 
 const lineOf = (path: string, more = '') =>
@@ -36,10 +29,10 @@ function fileOf(name: string, content: string | Buffer): string {
 
 describe('the routes of export and import', () => {
   async function node(options: Parameters<typeof runningNode>[0] = {}) {
-    const { url, state, store } = await runningNode(options)
+    const { url, state } = await runningNode(options)
     const post = async (body: string, query = '') =>
       (await fetch(`${url}/_skerry/import${query}`, { method: 'POST', body })).text()
-    return { state, store, post, get: (query = '') => fetch(`${url}/_skerry/export${query}`) }
+    return { state, post, get: (query = '') => fetch(`${url}/_skerry/export${query}`) }
   }
 
   test('keep who wrote an entry, put it on one line, and announce the entries of a key', async () => {
@@ -53,23 +46,15 @@ describe('the routes of export and import', () => {
     expect(all.match(/(?<="data":).*/g)!.sort()).toEqual(['1}', '1}', '{  "n":1}}'])
   })
 
-  test('export a store that can not stream by the hashes of its paths, without deleted ones', async () => {
-    const { state, post, store } = await node()
+  test('export many entries, without deleted ones', async () => {
+    const { state, post, get } = await node()
     const lines = Array.from({ length: 1002 }, (_, n) => lineOf(`a/${n}`))
     await post(lines.join('') + lineOf('b'))
     await state.delete('a/0')
-    const paged = {
-      digest: store.digest.bind(store),
-      hashed: store.hashed.bind(store),
-      read: store.read.bind(store),
-    }
-    const app = Fastify().decorateRequest('principal', { getter: () => EVERYONE })
-    new Capacity().guard(app)
-    transferRoutes(app, paged as Store, [], new Imports(store, new VirtualEnv()))
-    const { body, headers } = await app.inject('/_skerry/export?key=a/*')
-    expect(body.split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())
-    expect(Number(headers['x-skerry-total'])).toBeGreaterThanOrEqual(1001)
-    expect(headers['x-skerry-damaged']).toBe('0')
+    const answer = await get('?key=a/*')
+    expect((await answer.text()).split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())
+    expect(answer.headers.get('x-skerry-total')).toBe('1001')
+    expect(answer.headers.get('x-skerry-damaged')).toBe('0')
   })
 
   test.each([
