@@ -9,7 +9,7 @@ import type { Logger } from '../../src/server/log.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
-import { hello, streamFrom } from '../sync/hand.ts'
+import { hello, pongAt, streamFrom } from '../sync/hand.ts'
 import { surviving } from '../support/surviving.ts'
 import { runningNode } from './running.ts'
 
@@ -76,7 +76,7 @@ async function sayLinked(url: string, fields: readonly Packable[]): Promise<void
   const agreed = new Promise<void>((resolve) => {
     socket.on('message', (bytes: Buffer) => {
       const { message } = decodeFrame(bytes)
-      if (message.kind === 'ping') send({ kind: 'pong', clock: machineEnv.now() })
+      if (message.kind === 'ping') send(pongAt(machineEnv.now()))
       if (message.kind === 'stream') resolve()
     })
   })

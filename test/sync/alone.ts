@@ -49,7 +49,8 @@ export async function alone(options: Parameters<typeof loopNode>[2] = {}) {
   /** Links a peer, and ends its first repair. */
   const inStep = async (greeting: Partial<Hello> = {}) => {
     const peer = await linked(greeting)
-    await peer.say({ kind: 'repaired', key: 0 }, { kind: 'settled', key: 0, seq: 0 })
+    const stamp = peer.all('stream')[0]?.horizons[0] ?? 0n
+    await peer.say({ kind: 'repaired', key: 0 }, { kind: 'settled', key: 0, seq: 0, stamp })
     return peer
   }
   /** Writes the same data to all paths at once. */

@@ -3,7 +3,7 @@ import { timestampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import type { SyncEvent } from '../../src/sync/event.ts'
 import { MAX_CLOCK_RETRIES, PING_INTERVAL_MS } from '../../src/sync/link/wire.ts'
-import { HandPeer, hello, streamFrom } from './hand.ts'
+import { HandPeer, hello, pongAt, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
 const HOUR_MS = 3_600_000
@@ -100,7 +100,7 @@ test('a peer whose clock samples are unusable is pinged a limited number of time
   }
   peer.clock = answer
   await peer.say(hello)
-  for (let i = 0; i < 10 * MAX_CLOCK_RETRIES; i++) await peer.say({ kind: 'pong', clock: answer() })
+  for (let i = 0; i < 10 * MAX_CLOCK_RETRIES; i++) await peer.say(pongAt(answer()))
   expect(peer.all('ping')).toHaveLength(1 + MAX_CLOCK_RETRIES)
   expect(peer.all('resume')).toEqual([])
   await pass(loop, PING_INTERVAL_MS, node)
@@ -117,9 +117,9 @@ test('a peer is admitted at its first usable clock sample, after many unusable o
   }
   await peer.say(hello)
   for (let i = 1; i < MAX_CLOCK_RETRIES; i++) {
-    await peer.say({ kind: 'pong', clock: peer.clock() })
+    await peer.say(pongAt(peer.clock()))
   }
-  await peer.say({ kind: 'pong', clock: node.env.now() })
+  await peer.say(pongAt(node.env.now()))
   expect(peer.all('resume')).toHaveLength(1)
 })
 
@@ -139,10 +139,10 @@ test('the latency of a slow handshake is not mistaken for a clock offset', async
   const pinged = node.env.now()
   node.env.advance(3000)
   // It came at once and took 3 s back: the first answer, which took no time, is the better one.
-  await peer.say({ kind: 'pong', clock: pinged - 200n * NS_PER_MS })
+  await peer.say(pongAt(pinged - 200n * NS_PER_MS))
   expect(offsets(node)).toEqual({ peer: -200 })
   // Nobody asked.
-  await peer.say({ kind: 'pong', clock: 0n })
+  await peer.say(pongAt(0n))
   expect(offsets(node)).toEqual({ peer: -200 })
 })
 
@@ -155,11 +155,11 @@ test('a clock sample in flight while the local clock is set is ignored, and the 
   await loop.settled()
   const clock = node.env.now()
   node.env.stepClock(HOUR_MS)
-  await peer.say({ kind: 'pong', clock })
+  await peer.say(pongAt(clock))
   expect(offsets(node)).toEqual({ peer: 0 })
   node.env.advance(PING_INTERVAL_MS)
   await loop.settled()
-  await peer.say({ kind: 'pong', clock: clock + BigInt(PING_INTERVAL_MS) * NS_PER_MS })
+  await peer.say(pongAt(clock + BigInt(PING_INTERVAL_MS) * NS_PER_MS))
   expect(offsets(node)).toEqual({ peer: -HOUR_MS })
 })
 

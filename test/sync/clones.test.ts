@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { HandPeer, hello } from './hand.ts'
+import { HandPeer, hello, pongAt } from './hand.ts'
 import { Loop, loopNode } from './loop.ts'
 
 test('the status lists both running copies of a node with their addresses, until one stops', async () => {
@@ -11,7 +11,7 @@ test('the status lists both running copies of a node with their addresses, until
   for (const port of [4002, 4003]) {
     const copy = new HandPeer(loop, node, undefined, `10.0.0.9:${port}`)
     await copy.say({ ...hello, run: 'of the copy' })
-    await real.say({ kind: 'pong', clock: node.env.now() })
+    await real.say(pongAt(node.env.now()))
     expect(copy.all('bye')[0]?.message).toContain('the other one is at 10.0.0.7:4001')
   }
   const linked = { address: '10.0.0.7:4001', linked: true }

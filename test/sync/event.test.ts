@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { SyncEvent } from '../../src/sync/event.ts'
-import { HandPeer, hello } from './hand.ts'
+import { HandPeer, hello, pongAt } from './hand.ts'
 import { Loop, loopNode, type LoopNode } from './loop.ts'
 
 /** Lets the backoff of whoever dials run out several times, while links stay up. */
@@ -75,7 +75,7 @@ test('a clone is reported once, however often it tries', async () => {
   await peer.shakeHands()
   for (let i = 0; i < 3; i++) {
     await new HandPeer(loop, node).say({ ...hello, run: 'another run' })
-    await peer.say({ kind: 'pong', clock: node.env.now() })
+    await peer.say(pongAt(node.env.now()))
   }
   expect(events.map(({ type }) => type)).toEqual(['linked', 'cloned'])
   expect(events[1]).toMatchObject({ peer: 'peer' })

@@ -8,7 +8,7 @@ import {
 import { UNANSWERED_MS } from '../../src/sync/fleet/fleet.ts'
 import type { Sync } from '../../src/sync/sync.ts'
 import { QUIET_BEFORE_PING_MS } from '../../src/sync/link/wire.ts'
-import { HandPeer, hello, streamFrom } from './hand.ts'
+import { HandPeer, hello, pongAt, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
 const about = () => ({ version: '1.2.3' })
@@ -118,7 +118,7 @@ test('the fleet status shows a hung node as offline until it answers', async () 
   const heardMs = Number(office.env.now() / 1_000_000n)
   expect(await seen(QUIET_BEFORE_PING_MS)).toMatchObject({ linked: true })
   expect(await seen(UNANSWERED_MS)).toMatchObject({ linked: false, sinceMs: heardMs })
-  await shop.say({ kind: 'pong', clock: shop.clock() })
+  await shop.say(pongAt(shop.clock()))
   expect(await seen(0)).toMatchObject({ linked: true })
 })
 

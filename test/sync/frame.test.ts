@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { pack } from '../../src/core/codec.ts'
+import { pack, unpack } from '../../src/core/codec.ts'
 import { SkerryError } from '../../src/core/errors.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
@@ -30,7 +30,7 @@ const messages: Message[] = [
     clock: 1_767_602_580_000_000_001n,
     window: 1024,
     previousEpochs: ['d'],
-    parts: true,
+    features: [],
   },
   {
     kind: 'resume',
@@ -129,9 +129,12 @@ test('frames of earlier releases are decoded correctly', async () => {
   const text = await readFile(new URL('frames.json', import.meta.url), 'utf8')
   const recorded = JSON.parse(text) as string[]
   const decoded = recorded.map((frame) => decodeFrame(Buffer.from(frame, 'base64')).message)
-  const [hello, ...rest] = messages.slice(0, recorded.length)
-  // Release 0.1.0 takes no large data in parts, and says nothing of it.
-  expect(decoded.map(plain)).toEqual([{ ...hello, parts: false }, ...rest])
+  expect(decoded.map(plain)).toEqual(messages.slice(0, recorded.length))
+})
+
+test('a hello says that this node takes parts, since a node of 0.8.0 asks', () => {
+  const fields = unpack(encodeFrame(0, messages[0]!)) as unknown[]
+  expect(fields[12]).toBe(true)
 })
 
 test('random bytes are refused with a Skerry error, never another', () => {

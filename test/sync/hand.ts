@@ -18,13 +18,17 @@ export const hello: Hello = {
   clock: 1_767_225_600_000_000_000n,
   window: 1024 * 1024,
   previousEpochs: [],
-  parts: true,
   features: FEATURES,
 }
 
 /** Where the hand peer's stream starts, and whether it takes up where it left off. */
 export function streamFrom(start: number, resumed: boolean): Message {
   return { kind: 'stream', start, resumed: [resumed], horizons: [0n], doubted: [false] }
+}
+
+/** The answer to a ping of a peer that does not correct its clock. */
+export function pongAt(clock: bigint): Message {
+  return { kind: 'pong', clock, time: clock }
 }
 
 /** A peer played by hand: what comes from it may be late, out of order, twice, or hostile. */
@@ -69,7 +73,7 @@ export class HandPeer {
     this.heard.push(message)
     // The first one is part of the handshake; the others are answered by hand, or not at all.
     if (message.kind !== 'ping' || this.all('ping').length > 1) return
-    this.#channel.send(encodeFrame(this.#frames++, { kind: 'pong', clock: this.clock() }))
+    this.#channel.send(encodeFrame(this.#frames++, pongAt(this.clock())))
   }
 
   async say(...messages: Message[]): Promise<void> {

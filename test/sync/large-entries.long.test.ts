@@ -85,9 +85,9 @@ test('a transfer that one peer began is continued by another', async () => {
   const one = new HandPeer(loop, node)
   const two = new HandPeer(loop, node)
   const [first, second] = halves(text, id)
-  await one.say({ ...hello, nodeId: 'one', parts: true }, first)
+  await one.say({ ...hello, nodeId: 'one' }, first)
   await one.hangUp()
-  await two.say({ ...hello, nodeId: 'two', parts: true }, first, second)
+  await two.say({ ...hello, nodeId: 'two' }, first, second)
   expect(one.all('part-received')).toMatchObject([{ id, upTo: first.bytes.length }])
   expect(two.all('part-received').map(({ upTo }) => upTo)).toEqual([
     first.bytes.length,
@@ -108,7 +108,7 @@ test('a damaged or missing large value closes the link and is not stored', async
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const damaged = new HandPeer(loop, node)
-  await damaged.say({ ...hello, parts: true }, ...halves(JSON.stringify(LARGE), 'f'.repeat(64)))
+  await damaged.say(hello, ...halves(JSON.stringify(LARGE), 'f'.repeat(64)))
   expect(damaged.bye).toBe('SKERRY_CODEC_INVALID')
 
   const peer = new HandPeer(loop, node)

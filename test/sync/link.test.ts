@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { Sync } from '../../src/sync/sync.ts'
-import { HandPeer, hello, streamFrom } from './hand.ts'
+import { HandPeer, hello, pongAt, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put, rootOf } from './loop.ts'
 
 const user = { path: 'users/1', created: 5n, updated: 0n, origin: 'peer', data: '{"n":1}' }
@@ -217,7 +217,7 @@ test('another run of a node whose old link still answers is a clone, and refused
   await peer.shakeHands()
   const clone = new HandPeer(loop, node)
   await clone.say({ ...hello, run: 'another run' })
-  await peer.say({ kind: 'pong', clock: 0n })
+  await peer.say(pongAt(0n))
   expect(clone.bye).toBe('SKERRY_NODE_CLONED')
   expect(peer.bye).toBeUndefined()
 })

@@ -20,7 +20,7 @@ async function streaming(greeting: Partial<Hello> = {}) {
     onConflict: ({ winner }) => conflicts.push(winner.path),
   })
   const { node, loop } = scene
-  const peer = await scene.inStep({ parts: true, ...greeting })
+  const peer = await scene.inStep(greeting)
   /** Tells the node that all of the value on its way has arrived. */
   let answered = 0
   /** Answers each new part as a peer that has the whole value. */

@@ -10,7 +10,7 @@ import { DurableMap } from '../../src/sync/protocol/records.ts'
 import { bothWays } from '../../src/sync/protocol/sharing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { alone, entry, many } from './alone.ts'
-import { HandPeer, hello } from './hand.ts'
+import { HandPeer, hello, pongAt } from './hand.ts'
 import { loopNode } from './loop.ts'
 
 describe('configured addresses', () => {
@@ -89,7 +89,7 @@ describe('a second link with a peer', () => {
     const real = new HandPeer(loop, node, undefined, 'real:1')
     await real.shakeHands()
     await new HandPeer(loop, node, undefined, 'copy:1').say({ ...hello, run: 'copy' })
-    await real.say({ kind: 'pong', clock: node.env.now() })
+    await real.say(pongAt(node.env.now()))
     expect(told('cloned')).toMatchObject([{ addresses: ['real:1', 'copy:1'] }])
     await real.hangUp()
     expect(node.sync.status().clones[0]?.holders).toEqual([{ address: 'copy:1', linked: false }])

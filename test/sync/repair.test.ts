@@ -274,7 +274,7 @@ describe('a node that drives a repair', () => {
   test.each([
     ['ranges', 1, {}, 8],
     ['ranges beside first keys', 1, { first: ['a'] }, 2],
-    ['pages of a copy', 0, { peer: { features: ['copy'] } }, 8],
+    ['pages of a copy', 0, {}, 8],
   ])('merges several %s at once, and waits for all', async (_, own, link, most) => {
     expect((await driven([own, 1001], own, link)).busy).toEqual({ now: 0, most })
   })

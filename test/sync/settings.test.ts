@@ -93,7 +93,7 @@ test('a peer with a token greets first, and cannot make this node forget others'
 
 test.each<Message>([
   {
-    ...{ ...hello, parts: true, reports: true, features: ['copy'], bounded: true, first: ['a'] },
+    ...{ ...hello, reports: true, features: ['copy'], bounded: true, first: ['a'] },
     offer: { sends: ['users/*', 'a'], takes: ['users/*', 'b'], follows: ['b'] },
   },
   { kind: 'changes', since: 1, upTo: 1, entries: [], heard: [], reached: 9 },

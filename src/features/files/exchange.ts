@@ -173,7 +173,7 @@ export class Exchange {
   }
 
   get #isFollower(): boolean {
-    return this.#link.peer!.features!.includes(FOLLOWS)
+    return this.#link.peer!.features.includes(FOLLOWS)
   }
 
   get #isEqual(): boolean {

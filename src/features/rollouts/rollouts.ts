@@ -286,7 +286,7 @@ export class Rollouts implements SyncExtension {
   }
 
   #sendReceipts(link: Link): void {
-    if (!link.open || link.peer!.features!.includes(FOLLOWS)) return
+    if (!link.open || link.peer!.features.includes(FOLLOWS)) return
     const receipts = sharedBy(link, this.#receipts.of(this.#context.store.nodeId))
     link.wire.send({ kind: 'receipts', receipts: receiptTuples(receipts) })
   }

@@ -49,7 +49,7 @@ export class PeerClock {
   }
 
   /** Measures the clock offset by a ping's answer. False if no ping was pending, or the local clock jumped. */
-  note({ clock, time = clock }: Pong): boolean {
+  note({ clock, time }: Pong): boolean {
     const { env, leads } = this.#reader
     const asked = this.#unanswered.shift()
     if (asked === undefined) return false

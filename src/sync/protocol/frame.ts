@@ -95,20 +95,21 @@ const firstHello = record<Pick<Body<'hello'>, keyof typeof FIRST_HELLO>>(FIRST_H
 const hello: Field<Body<'hello'>> = {
   write: (m) => [
     ...(firstHello.write(m) as Packable[]),
-    m.parts === true,
-    ...(m.features ? [m.reports === true, m.features] : m.reports === true ? [true] : []),
+    // A node of 0.8.0 sends large data in parts only to a peer that sets this field.
+    true,
+    m.reports === true,
+    m.features,
     ...(m.offer ? [offerTuple(m.offer, m.keys), m.bounded === true] : []),
     ...(m.offer && m.first ? [m.first] : []),
   ],
   read(value, name) {
     const common = firstHello.read(value, name)
     const added = readTuple(value, name).slice(Object.keys(FIRST_HELLO).length)
-    const [parts, reports, features, offer, bounded, first] = added
+    const [, reports, features = [], offer, bounded, first] = added
     return {
       ...common,
-      parts: parts === true,
       ...(reports === true && { reports }),
-      ...(features !== undefined && { features: texts.read(features, 'features') }),
+      features: texts.read(features, 'features'),
       ...(offer !== undefined && { offer: readOffer(offer, common.keys) }),
       ...(bounded === true && { bounded }),
       ...(first !== undefined && { first: texts.read(first, 'first') }),
@@ -157,7 +158,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   }),
   ack: format('shared', { upTo: count, seq: count, aside: texts }),
   ping: format('none', { clock: stamp }),
-  pong: format('none', { clock: stamp, time: nullable(stamp) }),
+  pong: format('none', { clock: stamp, time: stamp }),
   compare: format('shared', {
     id: count,
     key: count,
@@ -180,7 +181,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   pushed: format('shared', { id: count }),
   repaired: format('shared', { key: count }),
   bye: format('none', { code: text, message: text }),
-  settled: format('shared', { key: count, seq: count, stamp: nullable(stamp) }),
+  settled: format('shared', { key: count, seq: count, stamp }),
   forget: format('all', { nodes: list(forgottenNode) }),
   horizon: format('shared', { key: count, stamp }),
   part: format('shared', { id: text, total: count, at: count, bytes }),

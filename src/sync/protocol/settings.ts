@@ -54,7 +54,7 @@ export function firstWithin(first: readonly string[], { sends, takes }: Offer): 
 
 export function termsOf(dialer: Hello, acceptor: Hello): LinkSettings {
   const both = [dialer, acceptor]
-  const sides = (name: string) => both.filter(({ features }) => features?.includes(name)).length
+  const sides = (name: string) => both.filter(({ features }) => features.includes(name)).length
   const metered = sides('metered') > 0
   const unasked = sides('remote') > 0 ? 'if slow' : 'never'
   const wished = metered || sides('deflate-always') > 0 ? 'always' : unasked

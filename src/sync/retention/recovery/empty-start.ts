@@ -48,7 +48,7 @@ export class EmptyStart implements SyncExtension {
     const { store, emit } = this.#context
     if (this.#hasLeader || !store.durable || !store.beganEmpty) return
     // A node that is back on its own disk has met the follower before.
-    if (!features?.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return
+    if (!features.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return
     if (this.#saved !== undefined) return
     await this.#save({ peer, noticedMs: Number(store.time() / NS_PER_MS), isAccepted: false })
     emit({ type: 'began-empty', peer })
