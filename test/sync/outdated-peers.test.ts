@@ -4,6 +4,7 @@ import { diagnoseSync } from '../../src/sync/findings.ts'
 import { IN_MEMORY_LISTED_MS, MAX_REFUSED_PEERS } from '../../src/sync/fleet/refused-peers.ts'
 import { FEATURES, type Hello } from '../../src/sync/protocol/messages.ts'
 import { scratchDir } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { alone } from './alone.ts'
@@ -62,6 +63,13 @@ describe('a node of 0.5.0', () => {
     for (const node of [await runningNode({ ...options, port }), follower])
       await expect.poll(() => listPaths(node)).toEqual(['sales/new', 'sales/old'])
     expect(listFindings(follower)).toEqual([])
+  })
+
+  test('is named as too old by skerry status, which still prints its JSON', async () => {
+    const { url } = await releasedNode('5e9ff9c4', { id: 'old', memory: true })
+    expect((await run(['status', '--url', url])).stderr).toMatch(/^SKERRY_NODE_TOO_OLD/)
+    const { stdout } = await run(['status', '--json', '--url', url])
+    expect(JSON.parse(stdout)).toMatchObject({ id: 'old' })
   })
 })
 

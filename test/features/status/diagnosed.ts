@@ -38,6 +38,8 @@ export function statusWith(sync: object, more: object = {}) {
     seq: 1,
     uptimeMs: 0,
     overruled: [],
+    belowZero: [],
+    inDoubt: [],
     deviceConflicts: [],
     fleet: [{ id: 'n', madeMs: 0, version: '1', peers: [] }],
     ...more,
