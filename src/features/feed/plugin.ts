@@ -7,7 +7,7 @@ export const operations: Record<string, Operation> = {
     summary:
       'Lists the changes of a path or glob in order of arrival, as `{"changes":[…],"cursor","more"}`. Pass `cursor` as `after` to go on.',
     answers: { 200: ref('Feed') },
-    errors: [410, 501],
+    errors: [410],
     query: ['after', 'waitMs', 'limit'],
   },
 }
