@@ -125,7 +125,7 @@ export class Accounts {
   }
 }
 
-/** Omits an id that equals the name, so that release 0.3.0 can still read the record. */
+/** Omits an id that equals the name, which is its default. */
 function identified(user: UserRecord, id: string): UserRecord {
   return { ...user, id: id === user.name ? undefined : id }
 }

@@ -11,7 +11,7 @@ const MAX_WAIT_MS = 5000
 const STALE_SECONDS = 60
 
 /**
- * Runs `task` while no other process edits the file. The commands of 0.3.0 use the same lock file.
+ * Runs `task` while no other process edits the file.
  * @param task must call `assertHeld` just before it commits, since a suspended process can lose its lock
  * @throws SKERRY_TOKEN_FILE_BUSY
  */

@@ -7,10 +7,7 @@ import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
 import { ajv } from '../../../../server/tokens/ajv.ts'
 import type { InvitationRecord } from './invitations.ts'
 
-/**
- * The account data kept in a second file beside the token file. Release 0.3.0 rejects a token file with an unknown
- * field and keeps its old users, so a removal must not add one.
- */
+/** The account data kept in a second file beside the token file. */
 export interface AccountState {
   /** Every user id that an edit has seen. Current ones count too, since a user may be removed by hand. */
   readonly usedIds: readonly string[]
