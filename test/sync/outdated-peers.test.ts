@@ -54,7 +54,7 @@ describe('a node of 0.5.0', () => {
       .poll(() => follower.status().sync.waiting[0]?.lastErrorCode)
       .toBe('SKERRY_PEER_OUTDATED')
     expect(listFindings(follower)).toMatchObject([{ node: 'old', urgency: 'now' }])
-    expect(old.status().sync.peers).toEqual([])
+    expect(follower.status().sync.peers).toEqual([])
     expect(await listPaths(follower)).toEqual(['sales/new'])
     expect(await listPaths(old)).toEqual(['sales/old'])
 
