@@ -125,6 +125,14 @@ test.each([
   expect(stderr).toContain('SKERRY_OPTION_INVALID')
 })
 
+test('a store does not move to a default directory, which its node may not read', async () => {
+  const { url } = await frozen()
+  // Without its name, this store would not be copied into the working directory even if the check were gone.
+  const { code, stderr } = await run(['restore', url])
+  expect(code).toBe(2)
+  expect(stderr).toContain("needs '--data <dir>'")
+})
+
 test('the earlier epochs of a store are read with their runs, and a newer format is refused', () => {
   const fields = { format: '2', nodeId: 'n', epoch: 'c', seq: '9', mark: '01', runs: 'r3:8' }
   const renewed = { ...fields, formerly: 'b=7=r1:1,r2:4 a', acknowledgedTo: '5' }
