@@ -371,9 +371,7 @@ export class LocalStore implements port.Store {
 
   async collect(rule: port.CollectionRule): Promise<number> {
     const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
-    const collected = await new Collection({ ...parts, submit: (run) => this.#submit(run) }).run(
-      rule,
-    )
+    const collected = await new Collection({ ...parts, submit: this.#submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)
     return collected
   }
@@ -394,8 +392,8 @@ export class LocalStore implements port.Store {
   }
 
   raiseHorizons(horizons: readonly port.AdoptedHorizon[]): Promise<void> {
-    const raise = async (group: Group): Promise<void> => {
-      await takeHorizonsOver(group, this.#horizons, horizons)
+    const raise = (group: Group): void => {
+      takeHorizonsOver(group, this.#horizons, horizons)
       for (const { stamp } of horizons) this.#clock.observe(stamp)
     }
     return this.#submit(raise)

@@ -99,7 +99,7 @@ function logOfTwoPages(): PurgeLog {
 
 test('the latest delete of a path counts, in whatever order they were purged', async () => {
   const log = logOfTwoPages()
-  await log.add(
+  log.add(
     [2n, 3n, 1n].map((stamp) => ({ path: 'a', stamp })),
     () => undefined,
   )
@@ -130,7 +130,7 @@ test('the horizon of another glob does not account for missed deletes', async ()
 
 test('a full log drops its oldest page, and takes any path for deleted up to then', async () => {
   const log = logOfTwoPages()
-  await log.add(
+  log.add(
     Array.from({ length: 2400 }, (_, n) => ({ path: `${n + 1}`, stamp: BigInt(n + 1) })),
     () => undefined,
   )

@@ -19,7 +19,7 @@ const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000
 
-/** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
+/** Runs a request in the next group commit. */
 type Submit = <T>(run: (group: Group) => T) => Promise<T>
 
 type Reader = Pick<StoreEngine, 'scan' | 'walk'>

@@ -20,14 +20,14 @@ const MAX_BYTES = 64 * 1024 * 1024
 type Listed = readonly [number: number, path: bigint, bytes: number, time: bigint]
 
 /** Returns the operations that save the folds among the changes of a commit. */
-export async function foldOps(changes: readonly EntryChange[], context: GroupContext) {
+export function foldOps(changes: readonly EntryChange[], context: GroupContext): EngineOp[] {
   const ops = new Map<string, EngineOp>()
   const now = context.clock.time()
   let list: Listed[] | undefined
   for (const change of changes) {
     const fold = foldIn(change, context.nodeId, horizonAt(now, context))
     if (fold === undefined) continue
-    list ??= await readList(context)
+    list ??= readList(context)
     const [number, value] = [(list.at(-1)?.[0] ?? 0) + 1, pack(fold)]
     list.push([number, idOf(change.entry.path, context), value.length, now])
     ops.set(keyOf(number), { key: keyOf(number), value })
@@ -62,15 +62,17 @@ async function* foldsOf(path: string, unsaved: readonly EntryChange[], context: 
   const own = unsaved.filter(({ entry }) => entry.path === path)
   yield* own.toReversed().flatMap((step) => foldIn(step, context.nodeId, horizon) ?? [])
   const id = idOf(path, context)
-  for (const [number] of (await readList(context)).filter((each) => each[1] === id).reverse()) {
+  for (const [number] of readList(context)
+    .filter((each) => each[1] === id)
+    .reverse()) {
     if (context.slice.isOver) await context.slice.next()
-    const record = await context.note(keyOf(number))
+    const record = context.note(keyOf(number))
     if (record !== undefined) yield readBytes(unpack(record), 'fold')
   }
 }
 
-async function readList(context: GroupContext): Promise<Listed[]> {
-  const record = await context.note(LIST_KEY)
+function readList(context: GroupContext): Listed[] {
+  const record = context.note(LIST_KEY)
   return (record ? readTuple(unpack(record), 'folds') : []).map((each) => {
     const [number, path, bytes, time] = readTuple(each, 'fold')
     return [

@@ -28,7 +28,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): StoredVersion | undefined
   /** Reads a durable metadata record by its storage key. No other server may change it before this commit. */
-  note(key: string): Uint8Array | undefined | Promise<Uint8Array | undefined>
+  note(key: string): Uint8Array | undefined
   /** The most characters of stored entries that one atomic write may read into memory. Default: no limit. */
   readonly maxLoadedCharacters?: number | undefined
   /** Lets a request with many writes yield to the event loop between them. */

@@ -154,7 +154,7 @@ export class Group extends Staging {
         continue
       }
       if (write.requestDigest !== undefined) {
-        const use = await this.#keys.earlierUse(write)
+        const use = this.#keys.earlierUse(write)
         if (use !== undefined) return this.#repeated(write, writes, use.outcome)
         written.push(left(undefined))
         continue
@@ -168,13 +168,12 @@ export class Group extends Staging {
       this.#assertRoom()
       if (write.delivery) written.push(await this.#deliverCall(write))
       else if (write.isKeyedPath) written.push(this.#pushOnce(write))
-      else written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
+      else written.push(write.idempotencyKey ? this.#writeOnce(write) : this.write(write))
       if (!written.at(-1)!.isRetry) continue
-      if (first!.hasKeyedItems) await this.#keys.assertNoOtherBatch(first!, write)
+      if (first!.hasKeyedItems) this.#keys.assertNoOtherBatch(first!, write)
       if (write.refusesRetry) this.#refuseRetry(write)
     }
-    if (first?.hasKeyedItems && !written.some(({ isRetry }) => isRetry))
-      await this.#keys.noteBatch(first)
+    if (first?.hasKeyedItems && !written.some(({ isRetry }) => isRetry)) this.#keys.noteBatch(first)
     if (first?.outcomeOf) this.#keys.noteOutcome(first, first.outcomeOf(writes, written))
     return written
   }
@@ -280,8 +279,7 @@ export class Group extends Staging {
   }
 
   /** Applies an addition unless its key was used. A retry is answered as a change, so it waits for its commit level. */
-  async #writeOnce(write: Write): Promise<Written> {
-    await this.#keys.load(write)
+  #writeOnce(write: Write): Written {
     const stored = this.held(write.path as string)
     const seen = visible(stored)
     if (seen === undefined || !this.#keys.isRetry(write, seen)) {
@@ -704,9 +702,8 @@ export class Group extends Staging {
     const withholding = withholdingOps(this.withheld, this.records, this.#context)
     const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
     const edits = this.changes.filter(({ entry }) => entry.members)
-    if (edits.length > 0) steps.push(...(await foldOps(edits, this.#context)))
-    if (this.overwrites.length > 0)
-      steps.push(...(await overwriteOps(this.overwrites, this.#context)))
+    if (edits.length > 0) steps.push(...foldOps(edits, this.#context))
+    if (this.overwrites.length > 0) steps.push(...overwriteOps(this.overwrites, this.#context))
     steps.push(...formerCounterOps(this.changes, this.#context.clock.mark, this.#context.hash))
     for (const [path, old] of this.collected) steps.push({ path, old })
     for (const [path, stored] of this.records) {

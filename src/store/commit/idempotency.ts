@@ -42,11 +42,6 @@ export class IdempotencyKeys {
     this.#context = context
   }
 
-  /** Loads the stored uses of a write's idempotency key, which the other methods need. */
-  load(write: Write): Promise<void> {
-    return this.#load([keyId(write, this.#context)])
-  }
-
   /**
    * True if an addition to the entry had this write's key.
    * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if that one had other amounts
@@ -66,8 +61,7 @@ export class IdempotencyKeys {
    * Returns the first use of a whole request's key. If this is the first, records the key.
    * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if that was another request
    */
-  async earlierUse(write: Write): Promise<Pick<Use, 'outcome'> | undefined> {
-    await this.load(write)
+  earlierUse(write: Write): Pick<Use, 'outcome'> | undefined {
     const [id, checksum] = [keyId(write, this.#context), crc32OfAscii(write.requestDigest!)!]
     const use = this.#useOf(id)
     if (use === undefined) this.#keep({ id, serial: this.#context.clock.time(), checksum })
@@ -77,17 +71,16 @@ export class IdempotencyKeys {
   }
 
   /** Records that the pushes and additions of a batch have used its idempotency key, whatever their paths. */
-  async noteBatch(opening: Write): Promise<void> {
-    const id = await this.#batchId(opening)
-    this.#keep({ id, serial: this.#context.clock.time() })
+  noteBatch(opening: Write): void {
+    this.#keep({ id: this.#batchId(opening), serial: this.#context.clock.time() })
   }
 
   /**
    * Checks a push or addition that looks like a retry, in a batch that this store has not had.
    * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if another batch has used the key here, so that skipping it would lose it
    */
-  async assertNoOtherBatch(opening: Write, item: Write): Promise<void> {
-    if (this.#useOf(await this.#batchId(opening)) !== undefined)
+  assertNoOtherBatch(opening: Write, item: Write): void {
+    if (this.#useOf(this.#batchId(opening)) !== undefined)
       throw skerryError('IDEMPOTENCY_KEY_REUSED', item.path as string)
   }
 
@@ -99,7 +92,7 @@ export class IdempotencyKeys {
   /** True if the first use of a write's key is in this commit, and so not durable yet. */
   isUnderWay(write: Write): boolean {
     const id = keyId(write, this.#context)
-    const durable = this.#current(this.#durable.get(bucketOf(id)))
+    const durable = this.#current(this.#durableBucket(bucketOf(id)))
     return this.#useOf(id) !== undefined && !durable.some((use) => use.id === id)
   }
 
@@ -115,7 +108,6 @@ export class IdempotencyKeys {
   async screen(offered: Entry, stored: Entry | undefined): Promise<Entry> {
     const horizon = this.#horizon
     const rows = keyedRowsIn(offered, stored).filter(({ serial }) => serial >= horizon)
-    await this.#load(rows.map(({ id }) => id))
     const repeats: [(typeof rows)[number], Use][] = []
     await this.#context.slice.each(rows, (row) => {
       const known = this.#useOf(row.id)
@@ -133,21 +125,18 @@ export class IdempotencyKeys {
     return crc32OfAscii(this.#context.hash(leavesOf(edit!(entry)!).map(String).sort().join('\t')))!
   }
 
-  /** Returns the id of a key for all batches of a caller, and reads its bucket. */
-  async #batchId(opening: Write): Promise<bigint> {
-    const id = keyId({ ...opening, path: '_skerry/batch' }, this.#context)
-    await this.#load([id])
-    return id
+  /** Returns the id of a key for all batches of a caller. */
+  #batchId(opening: Write): bigint {
+    return keyId({ ...opening, path: '_skerry/batch' }, this.#context)
   }
 
-  async #load(ids: readonly bigint[]): Promise<void> {
-    const missing = [...new Set(ids.map(bucketOf))].filter((key) => !this.#durable.has(key))
-    const read = async (key: string) => {
-      const bucket = await this.#context.note(key)
+  #durableBucket(key: string): Uint8Array | undefined {
+    if (!this.#durable.has(key)) {
+      const bucket = this.#context.note(key)
       this.#durable.set(key, bucket)
       this.#group.characters += bucket?.length ?? 0
     }
-    await Promise.all(missing.map(read))
+    return this.#durable.get(key)
   }
 
   #useOf(id: bigint): Use | undefined {
@@ -156,7 +145,7 @@ export class IdempotencyKeys {
 
   #usesBeside(id: bigint): Use[] {
     const key = bucketOf(id)
-    return this.#current(this.#group.metadata.get(key)?.value ?? this.#durable.get(key))
+    return this.#current(this.#group.metadata.get(key)?.value ?? this.#durableBucket(key))
   }
 
   #current(bucket: Uint8Array | undefined): Use[] {

@@ -51,19 +51,19 @@ export class PurgeLog {
   }
 
   /** @param raise stages the GC horizons that result from this purge */
-  async add(purged: readonly { path: string; stamp: bigint }[], raise: () => void): Promise<void> {
+  add(purged: readonly { path: string; stamp: bigint }[], raise: () => void): void {
     if (purged.length === 0) return
-    const head = await this.#head()
+    const head = this.#head()
     const page = new Uint8Array(PAGE_ROWS * ROW_BYTES)
     const view = new DataView(page.buffer)
-    const last = await this.#page(head.page, head)
+    const last = this.#page(head.page, head)
     page.set(last)
     let end = last.length
     head.page ||= 1
     for (const { path, stamp } of purged) {
       if (end === page.length) {
         this.#group.keep({ key: this.#keyOf(head.page++), value: pack([page]) })
-        const dropped = await this.#page(head.page - this.#maxPages, head)
+        const dropped = this.#page(head.page - this.#maxPages, head)
         for (const row of rowsIn(dropped)) markUnlisted(head, EVERYTHING, row.stamp)
         end = 0
       }
@@ -80,9 +80,9 @@ export class PurgeLog {
    * Records that a peer has purged tombstones, whose paths this node may not know.
    * @param raise stages these GC horizons
    */
-  async adopt(taken: readonly AdoptedHorizon[], raise: () => void): Promise<void> {
+  adopt(taken: readonly AdoptedHorizon[], raise: () => void): void {
     if (taken.every(({ stamp }) => stamp === 0n)) return raise()
-    const head = await this.#head()
+    const head = this.#head()
     const before = this.#context.horizons(this.#group)
     for (const { key, stamp, hadDeletes } of taken) {
       // Peers also send back the horizons that they have from this node.
@@ -96,13 +96,11 @@ export class PurgeLog {
   /** Returns a function that bounds the timestamps of the purged tombstones of each of these paths. */
   async horizonsOf(paths: Iterable<string>): Promise<(path: string) => bigint> {
     const { slice } = this.#context
-    const head = await this.#head()
+    const head = this.#head()
     const newest = new Map(Array.from(paths, (path) => [this.#hashOf(path), 0n]))
-    const length = Math.min(head.page, this.#maxPages)
-    const pages = Array.from({ length }, (_, age) => this.#page(head.page - age, head))
-    for (const page of await Promise.all(pages)) {
+    for (let age = 0; age < Math.min(head.page, this.#maxPages); age++) {
       if (slice.isOver) await slice.next()
-      for (const { hash, stamp } of rowsIn(page, newest))
+      for (const { hash, stamp } of rowsIn(this.#page(head.page - age, head), newest))
         if (stamp > newest.get(hash)!) newest.set(hash, stamp)
     }
     return (path) => {
@@ -113,8 +111,8 @@ export class PurgeLog {
     }
   }
 
-  async #head(): Promise<Head> {
-    const [page = 0, checksum = 0n, unlisted = []] = (await this.#read(HEAD_KEY)) ?? []
+  #head(): Head {
+    const [page = 0, checksum = 0n, unlisted = []] = this.#read(HEAD_KEY) ?? []
     const head = { page: readCount(page, 'page'), unlisted: new Map<string, bigint>() }
     for (const pair of readTuple(unlisted, 'horizons')) {
       const [key, stamp] = readTuple(pair, 'horizon')
@@ -126,9 +124,9 @@ export class PurgeLog {
   }
 
   /** Reads a page. If a damaged disk has lost it, marks all purges so far as unlisted. */
-  async #page(page: number, head: Head): Promise<Uint8Array> {
+  #page(page: number, head: Head): Uint8Array {
     if (page <= 0) return new Uint8Array()
-    const record = await this.#read(this.#keyOf(page))
+    const record = this.#read(this.#keyOf(page))
     if (record !== undefined) return readBytes(record[0], 'purge log')
     this.#markAllUnlisted(head)
     return new Uint8Array()
@@ -142,8 +140,8 @@ export class PurgeLog {
     return checksumOf(this.#context.horizons(this.#group))
   }
 
-  async #read(key: string): Promise<readonly unknown[] | undefined> {
-    const bytes = this.#group.metadata.get(key)?.value ?? (await this.#context.note(key))
+  #read(key: string): readonly unknown[] | undefined {
+    const bytes = this.#group.metadata.get(key)?.value ?? this.#context.note(key)
     return bytes && readTuple(unpack(bytes), 'purge log')
   }
 

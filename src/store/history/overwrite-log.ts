@@ -21,25 +21,21 @@ const MAX_KEY_CHARACTERS = 200
 
 interface LogContext {
   hash(text: string): string
-  note(key: string): Uint8Array | undefined | Promise<Uint8Array | undefined>
+  note(key: string): Uint8Array | undefined
 }
 
 /** Returns the operations that add overwrites to the log. */
-export function overwriteOps(
-  added: readonly Overwrite[],
-  context: LogContext,
-): Promise<EngineOp[]> {
+export function overwriteOps(added: readonly Overwrite[], context: LogContext): EngineOp[] {
   const records = new Map<string, Overwrite[]>()
   for (const row of added) {
     const key = metadataKey(RECORD.overwrites + context.hash(row.path).slice(0, 2))
     if (!records.has(key)) records.set(key, [])
     records.get(key)!.push(row)
   }
-  const ops = [...records].map(async ([key, rows]) => {
-    const all = [...rowsIn(await context.note(key)), ...rows]
+  return [...records].map(([key, rows]) => {
+    const all = [...rowsIn(context.note(key)), ...rows]
     return { key, value: pack(compacted(all, ROWS_PER_RECORD).map(overwriteTuple)) }
   })
-  return Promise.all(ops)
 }
 
 export async function loadOverwrites(store: {

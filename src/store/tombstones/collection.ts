@@ -25,7 +25,7 @@ export interface CollectionParts {
   readonly ledger: PeerPositions
   readonly horizons: Horizons
   /** Queues `run` for the next group commit. */
-  submit<T>(run: (group: Group) => Promise<T>): Promise<T>
+  submit<T>(run: (group: Group) => T): Promise<T>
 }
 
 /**
@@ -102,7 +102,7 @@ export class Collection {
     return isAwaited?.(path) === true && !this.#parts.ledger.wasAcknowledged(path, stored.seq)
   }
 
-  async #collect(group: Group, due: readonly Due[], rule: CollectionRule): Promise<number> {
+  #collect(group: Group, due: readonly Due[], rule: CollectionRule): number {
     const { keys, linked, isOwed } = rule
     // Check again, since a peer may have connected after the scan.
     const free = due.filter(({ path, seq }) => {
@@ -124,7 +124,7 @@ export class Collection {
         raised.set(key, { key, stamp: noted, seq: Math.max(seq, before.seq) })
       }
     }
-    await group.purgeLog.add([...logged], () => horizons.raise(group, [...raised.values()]))
+    group.purgeLog.add([...logged], () => horizons.raise(group, [...raised.values()]))
     return gone.length
   }
 }
@@ -133,16 +133,16 @@ export class Collection {
  * Adopts the timestamps up to which a peer has purged tombstones. This node may never have received those deletes, so
  * its other peers may lack them too. They count as behind until they acknowledge this node's next change.
  */
-export async function takeHorizonsOver(
+export function takeHorizonsOver(
   group: Group,
   horizons: Horizons,
   to: readonly AdoptedHorizon[],
-): Promise<void> {
+): void {
   const taken = to.map(({ key, stamp }) => {
     const isHigher = stamp > 0n && horizons.isRaisedBy({ key, stamp, seq: 0 })
     return { key, stamp, seq: isHigher ? group.seq + 1 : 0 }
   })
-  await group.purgeLog.adopt(to, () => horizons.raise(group, taken))
+  group.purgeLog.adopt(to, () => horizons.raise(group, taken))
 }
 
 /** Applies an operator's decision on withheld versions in as many commits as they need. Resolves to their number. */
