@@ -143,9 +143,7 @@ export class LocalStore implements port.Store {
     })
     this.#expansions = new Expansions(env, this, this.#submit, this.#ranges)
     this.disk = new Disk(env, engine, this.#queue, (loss) => this.#repair(loss))
-    this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, (run) =>
-      this.#submit(run),
-    )
+    this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, this.#submit)
     const archived = {
       engine: this.#engine,
       ledger: opened.ledger,
