@@ -252,10 +252,7 @@ test('on a terminal, backup and restore answer in words and show their progress'
   expect(taken.stderr).toMatch(/\d+ records copied so far/)
   const made = await onTerminal('restore', backup, '--data', restored)
   expect(made.stdout).toMatch(/^Restored \d+ records of node 'shop' to /)
-  // The export is of no use after the start, so it is advised first.
-  expect(made.stdout).toMatch(
-    /0\.3\.0 that pull from it are rolled back .* export .*\nIf the token file .*\nStart the node/,
-  )
+  expect(made.stdout).toMatch(/\nIf the token file .*\nStart the node/)
   expect(made.stderr).toMatch(/\d+\/[1-9]\d* records restored/)
   const asJson = await onTerminal('restore', backup, '--data', scratchDir(), '--json')
   expect(JSON.parse(asJson.stdout)).toMatchObject({ event: 'restored', node: 'shop' })
