@@ -40,36 +40,42 @@ afterAll(() => server?.close())
 
 const answer = async (path: string) => fetch(`${server.url}${path}`)
 
-test('the package has its exports with their members, except the listed ones', { timeout: 300_000 }, () => {
-  const doors = listKinds('door .').map((kind) => {
-    const path = kind.slice('door .'.length)
-    return { kind, file: `dist/src${path || '/index'}.d.ts` }
-  })
-  const host = { ...ts.sys, onUnRecoverableConfigFileDiagnostic: () => undefined }
-  const options = ts.getParsedCommandLineOfConfigFile('tsconfig.json', {}, host)!.options
-  const files = ts.createCompilerHost(options)
-  files.jsDocParsingMode = ts.JSDocParsingMode.ParseNone
-  const program = ts.createProgram(
-    doors.map(({ file }) => file),
-    options,
-    files,
-  )
-  const checker = program.getTypeChecker()
-  for (const { kind, file } of doors) {
-    const source = program.getSourceFile(file)
-    const exported = source ? checker.getExportsOfModule(checker.getSymbolAtLocation(source)!) : []
-    const offered = exported.flatMap((symbol) => {
-      const isAlias = (symbol.flags & ts.SymbolFlags.Alias) !== 0
-      return [
-        symbol.name,
-        ...membersOf(isAlias ? checker.getAliasedSymbol(symbol) : symbol, checker).map(
-          (member) => `${symbol.name}.${member}`,
-        ),
-      ]
+test(
+  'the package has its exports with their members, except the listed ones',
+  { timeout: 300_000 },
+  () => {
+    const doors = listKinds('door .').map((kind) => {
+      const path = kind.slice('door .'.length)
+      return { kind, file: `dist/src${path || '/index'}.d.ts` }
     })
-    expectOnlyListedRemovals(kind, offered)
-  }
-})
+    const host = { ...ts.sys, onUnRecoverableConfigFileDiagnostic: () => undefined }
+    const options = ts.getParsedCommandLineOfConfigFile('tsconfig.json', {}, host)!.options
+    const files = ts.createCompilerHost(options)
+    files.jsDocParsingMode = ts.JSDocParsingMode.ParseNone
+    const program = ts.createProgram(
+      doors.map(({ file }) => file),
+      options,
+      files,
+    )
+    const checker = program.getTypeChecker()
+    for (const { kind, file } of doors) {
+      const source = program.getSourceFile(file)
+      const exported = source
+        ? checker.getExportsOfModule(checker.getSymbolAtLocation(source)!)
+        : []
+      const offered = exported.flatMap((symbol) => {
+        const isAlias = (symbol.flags & ts.SymbolFlags.Alias) !== 0
+        return [
+          symbol.name,
+          ...membersOf(isAlias ? checker.getAliasedSymbol(symbol) : symbol, checker).map(
+            (member) => `${symbol.name}.${member}`,
+          ),
+        ]
+      })
+      expectOnlyListedRemovals(kind, offered)
+    }
+  },
+)
 
 function membersOf(symbol: TypeScript.Symbol, checker: TypeScript.TypeChecker): string[] {
   const type = checker.getDeclaredTypeOfSymbol(symbol)
