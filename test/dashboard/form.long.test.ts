@@ -94,6 +94,7 @@ test('in Chromium: a count in doubt is marked, and confirming it is a stocktake'
     200,
     '{"sizes":{"m":4}}',
   ])
+  await visitor.context.unrouteAll({ behavior: 'ignoreErrors' })
 })
 
 test('in Chromium: a file is uploaded into a new field, and replaced', async (context) => {
