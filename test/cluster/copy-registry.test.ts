@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { withStoppedRegistry } from '../../src/cli/cluster/stopped-registry.ts'
@@ -59,7 +59,7 @@ describe.each([
     return target
   }
 
-  test('resumes all jobs at their checkpoints under higher epochs, and leaves its source unchanged', async () => {
+  test('resumes all jobs at their checkpoints under higher epochs, and only adds a file to its source', async () => {
     const { dataOf, start, expectAllResumed } = formerKeepers()
     const before = hashFiles(dataOf('a'))
     const { code, stdout, stderr } = await copy(database.url, dataOf('a'))
@@ -68,7 +68,7 @@ describe.each([
       expect.stringContaining('3 members, 12 job keys and 12 checkpoints'),
     ])
     expect(stdout + stderr).not.toMatch(/sesame|may be missing/)
-    expect(hashFiles(dataOf('a'))).toEqual(before)
+    expect(hashFiles(dataOf('a')).filter((file) => !file.includes('moved.txt'))).toEqual(before)
     const { members } = await (await openTarget('feeds')).read()
     expect(members.map(({ id }) => id).sort()).toEqual(['a', 'b', 'c'])
 
@@ -78,6 +78,22 @@ describe.each([
     for (const node of nodes) await node.close()
     const again = await copy(database.url, formerKeepers().dataOf('a'))
     expect([again.code, again.stderr]).toEqual([1, expect.stringContaining('already has')])
+  })
+
+  test('keeps the former host from running a second cluster, until the move is taken back', async () => {
+    const { dataOf, listen, start, expectAllResumed } = formerKeepers()
+    await copy(database.url, dataOf('a'), newName())
+    const file = join(dataOf('a'), 'cluster', 'moved.txt')
+    await expect(listen('a')).rejects.toMatchObject({
+      code: 'SKERRY_REGISTRY_MOVED',
+      message: expect.stringContaining(file) as string,
+    })
+    expect(readFileSync(file, 'utf8')).not.toContain('sesame')
+
+    rmSync(file)
+    const host = await start('a')
+    for (const id of ['b', 'c']) await start(id, host.url)
+    await expectAllResumed()
   })
 
   test('of a keeper that was behind is reported by one that came further', async () => {
@@ -265,8 +281,10 @@ describe('the command', () => {
     ['postgres', 'SKERRY_REGISTRY_UNAVAILABLE'],
     ['redis', 'SKERRY_REGISTRY_UNAVAILABLE'],
     ['http', 'SKERRY_OPTION_INVALID'],
-  ])('shows no password if it fails with %s', async (scheme, code) => {
-    const { stdout, stderr } = await copy(await unreachable(scheme), formerKeepers().dataOf('a'))
+  ])('shows no password and marks no move if it fails with %s', async (scheme, code) => {
+    const data = formerKeepers().dataOf('a')
+    const { stdout, stderr } = await copy(await unreachable(scheme), data)
+    expect(readdirSync(join(data, 'cluster'))).not.toContain('moved.txt')
     expect(stderr).toContain(code)
     expect(stdout + stderr).not.toContain('sesame')
   })

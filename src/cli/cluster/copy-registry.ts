@@ -1,7 +1,9 @@
+import { join } from 'node:path'
 import { resolveClusterOptions } from '../../cluster/options.ts'
 import { withoutPassword } from '../../cluster/redis/address.ts'
 import { copyRegistry } from '../../cluster/registry-copy.ts'
 import type { Registry } from '../../cluster/registry/registry.ts'
+import { markMoved } from '../../cluster/server/directory.ts'
 import { registryClient } from '../../cluster/server/registries.ts'
 import { isDatabaseUrl } from '../../cluster/server/registry-list.ts'
 import { skerryError } from '../../core/errors.ts'
@@ -37,6 +39,7 @@ export async function copyToDatabase(url: string, flags: CopyFlags): Promise<voi
       } finally {
         await target.close()
       }
+      await markMoved(join(data, 'cluster'), withoutPassword(url))
       return source
     },
   )

@@ -1,11 +1,17 @@
 import { existsSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
 import { holdsData } from '../../store/backup/directory.ts'
 import { LocalStore } from '../../store/local.ts'
 import { openEngine } from '../../store/sqlite.ts'
 import { readTable, supersedeEpochs } from '../registry/embedded.ts'
 import { type ConversionCheck, convertKeeper, isKeeperAhead } from '../registry/former-keeper.ts'
 import type { Registry } from '../registry/registry.ts'
+
+/** A file beside a registry that has been copied to a database. */
+const MOVED = 'moved.txt'
 
 /** Opens or creates the store of an embedded registry. */
 export async function openRegistryStore(
@@ -21,6 +27,18 @@ export async function openRegistryStore(
     throw error
   }
   return store
+}
+
+/** Keeps a node from hosting this registry again, which would run a second cluster beside that on `target`. */
+export async function markMoved(directory: string, target: string): Promise<void> {
+  const text = `This registry has moved to ${target}. No node hosts it while this file is here.\n`
+  await writeFile(join(directory, MOVED), text, { flush: true })
+}
+
+/** @throws SKERRY_REGISTRY_MOVED */
+export function assertNotMoved(directory: string): void {
+  const file = join(directory, MOVED)
+  if (existsSync(file)) throw skerryError('REGISTRY_MOVED', file)
 }
 
 export async function holdsDatabase(directory: string): Promise<boolean> {

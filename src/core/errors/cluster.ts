@@ -75,6 +75,12 @@ export const clusterErrors = {
     status: 409,
     message: (why: string) => `the registry was not copied: ${why}`,
   },
+  REGISTRY_MOVED: {
+    status: 409,
+    message: (file: string) =>
+      "this node's registry has moved to a database, so hosting it would run a second cluster; " +
+      `give its new address as 'registry', or to go back, stop all members and delete ${file}`,
+  },
   CLUSTER_JOINING: {
     status: 503,
     message: (reason: string) =>
