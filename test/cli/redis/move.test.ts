@@ -107,6 +107,9 @@ test('a user who may only read moves a store, and no message has a password', as
     await restore(wrong, '{"timeoutMs":200}'),
     await restore(`${wrong}/x`, '{}'),
     await restore(wrong.replace('redis', 'redis+sentinal'), '{}'),
+    await run(['restore', wrong.replace('redis://', ''), '--data', data]),
+    await run(['restore', wrong.replace('redis://mover', ''), '--data', data]),
+    await run(['restore', wrong.replace('redis', 'reddis'), '--data', data]),
     await restore(url, '{"password":wrong-secret}'),
   ]
   for (const { code, stdout, stderr } of failures) {
