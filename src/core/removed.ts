@@ -3,7 +3,7 @@ import { type SkerryError, skerryError } from './errors.ts'
 const MOVE_OFF_REDIS =
   "Redis no longer keeps a node's data; stop its servers, run 'skerry restore redis://… --data DIR', and start with '--data DIR', as docs/features/redis.md describes"
 
-/** The upgrade step for each removed option, by the name that programs use. A flag of one command has its own row. */
+/** The upgrade step for each removed option, by the name that programs use. A flag of a command has its own row. */
 const STEPS = {
   redis: MOVE_OFF_REDIS,
   redisName: MOVE_OFF_REDIS,
@@ -11,7 +11,7 @@ const STEPS = {
   'registry list':
     'nodes no longer keep a registry together; name one node, PostgreSQL or Redis, after the steps for keepers in docs/operate/upgrading.md',
   allowUnboundSignatures: 'upgrade the nodes that run 0.1.0, and leave it out',
-  upgradeFile: 'upgrade each node that reads the token file, and leave it out',
+  'skerry person --upgrade-file': 'upgrade each node that reads the token file, and leave it out',
   'skerry backup --for': 'leave it out; to go back to 0.1.0, take that backup with 0.8.0',
   'limit.order': "write keep: 'newest' for 'desc', or keep: 'oldest' for 'asc'",
 } as const

@@ -50,10 +50,13 @@ test.each([
   expect(await run(command.split(' '))).toMatchObject(removal(flag, step))
 })
 
-test("a flag that another command has lost is unknown, without that command's step", async () => {
-  const { stderr } = await run(['get', 'a', '--for', '1'])
-  expect(stderr).toMatch(/^SKERRY_OPTION_UNKNOWN: /)
-})
+test.each(['--for', '--upgrade-file'])(
+  '%s is unknown to a command that never had it',
+  async (flag) => {
+    const { stderr } = await run(['get', 'a', flag, '1'])
+    expect(stderr).toMatch(/^SKERRY_OPTION_UNKNOWN: /)
+  },
+)
 
 test('the order of a limit fails with its step, since the default would delete other entries', async () => {
   const limit = { count: 1, order: 'asc' }
