@@ -28,10 +28,6 @@ const SEAL_IDLE_MS = 60_000
 const MAX_SAVE_MS = 60_000
 const STORAGE_ERROR = /^SKERRY_(STORAGE|ENCRYPTION)_/
 
-const FOREIGN_IDS =
-  "'initial' has content with another Y.Doc's client id, which appears twice unless all devices have the same bytes; " +
-  'fill its argument directly, as by prosemirrorJSONToYXmlFragment(schema, json, doc.getXmlFragment(name))'
-
 /** The backoff of saves that no edit has caused. A node may refuse or drop the same update again and again. */
 const RESEND_MS = { least: 500, most: 60_000 }
 
@@ -104,8 +100,7 @@ export class SkerryProvider extends ProviderEmitter {
       refuse('saveMs', `it must be from 0 to ${MAX_SAVE_MS}`)
     this.doc = doc
     this.#saveMs = saveMs
-    const template = initial && initialUpdate(initial, doc)
-    this.#initial = template?.update
+    this.#initial = initial && initialUpdate(initial, doc)
     this.#userState = claim(doc, client.currentUser())
     if (this.#userState() === 'ended') throw clientError('USER_CHANGED')
     // Its content would be merged into this document for good, and shown to other readers.
@@ -119,7 +114,6 @@ export class SkerryProvider extends ProviderEmitter {
       newPath: () => `${path}/${platform.randomHex(24)}`,
       report: (error) => this.emit('error', error) || this.#warn(error.message),
     })
-    if (template?.hasForeignIds) this.#warn(FOREIGN_IDS)
     this.#timers = {
       save: new Timer(platform),
       resend: new Timer(platform),

@@ -2,6 +2,10 @@ import * as Y from 'yjs'
 import { crc32 } from '../../core/crc32.ts'
 import { clientError } from '../error.ts'
 
+const FOREIGN_IDS =
+  "it has content with another Y.Doc's client id, which each device would add again; fill its argument directly, " +
+  'as by prosemirrorJSONToYXmlFragment(schema, json, doc.getXmlFragment(name)), or apply fixed bytes before making the provider'
+
 export function docOf(updates: readonly Uint8Array[], gc = true): Y.Doc {
   const doc = new Y.Doc({ gc })
   doc.transact(() => updates.forEach((update) => Y.applyUpdateV2(doc, update)))
@@ -36,10 +40,7 @@ export function onlyDeletesFormats(transaction: Y.Transaction): boolean {
 }
 
 /** Makes the same update on every device. Its Yjs client id is a hash, since different content must not share one. */
-export function initialUpdate(
-  fill: (doc: Y.Doc) => unknown,
-  attached: Y.Doc,
-): { update: Uint8Array; hasForeignIds: boolean } {
+export function initialUpdate(fill: (doc: Y.Doc) => unknown, attached: Y.Doc): Uint8Array {
   const invalid = (why: string) => clientError('CLIENT_OPTION_INVALID', 'initial', why)
   const before = Y.snapshot(attached)
   const madeBy = (clientID: number): Uint8Array => {
@@ -59,8 +60,8 @@ export function initialUpdate(
   }
   const id = crc32(madeBy(0))
   const update = madeBy(id)
-  const hasForeignIds = Y.decodeUpdateV2(update).structs.some((each) => each.id.client !== id)
-  if (crc32(madeBy(0)) === id) return { update, hasForeignIds }
-  const advice = hasForeignIds ? '; for ProseMirror, use prosemirrorJSONToYXmlFragment' : ''
-  throw invalid(`it must make the same content each time${advice}`)
+  if (Y.decodeUpdateV2(update).structs.some((each) => each.id.client !== id))
+    throw invalid(FOREIGN_IDS)
+  if (crc32(madeBy(0)) !== id) throw invalid('it must make the same content each time')
+  return update
 }

@@ -52,6 +52,23 @@ test('a provider takes an offline client in a proxy that binds its methods', asy
   room.close()
 })
 
+test('a converted template is refused as initial content, and fixed bytes appear once', async () => {
+  const node = await runningNode()
+  const template = new Y.Doc()
+  initial(template)
+  const apply = (doc: Y.Doc) => Y.applyUpdate(doc, Y.encodeStateAsUpdate(template))
+  expect(() => attach(connected(node.url), { initial: apply })).toThrow("another Y.Doc's client id")
+  for (const dish of [' fish', ' soup']) {
+    const doc = new Y.Doc()
+    apply(doc)
+    const { provider } = await open(connected(node.url), {}, doc)
+    doc.getText('body').insert(5, dish)
+    await provider.destroy()
+  }
+  const { doc } = await open(connected(node.url))
+  expect(doc.getText('body').toJSON()).toBe('Menu: soup fish')
+})
+
 test('initial content appears once, and a reader does not store it', async () => {
   const node = await runningNode()
   const start = () => open(connected(node.url), { initial })

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import * as Y from 'yjs'
 import type { Client, ClientOptions } from '../../../src/client.ts'
 import { MemoryEngine, type Row } from '../../../src/client/offline/storage/engine.ts'
-import { system } from '../../../src/client/system.ts'
 import { connected } from '../connected.ts'
 import { KEY } from '../offline/sealed.ts'
 import { NOWHERE } from '../offline/tablet.ts'
@@ -89,20 +88,3 @@ test.each([{}, encrypted])(
     await next.erase()
   },
 )
-
-test('initial content of another Y.Doc gets a warning, also under strict', async () => {
-  const warnings: string[] = []
-  const platform = {
-    ...system,
-    globals: { console: { warn: (text: string) => void warnings.push(text) } },
-  }
-  const client = connected(NOWHERE, { strict: true, offline: true })
-  const { doc } = await open(client, {
-    platform,
-    initial: (empty) => empty.getText().insert(0, 'a'),
-  })
-  expect(warnings).toEqual([])
-  doc.getText().insert(0, 'b')
-  attach(client, { platform, initial: (empty) => Y.applyUpdate(empty, Y.encodeStateAsUpdate(doc)) })
-  expect(warnings.join()).toContain('prosemirrorJSONToYXmlFragment')
-})
