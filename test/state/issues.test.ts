@@ -56,6 +56,46 @@ test.each([
     expect(issues).toContainEqual({ path, message: expect.any(String) as string })
 })
 
+describe('of a union, only the branch that is meant', () => {
+  const branch = (kind: string, name: string, field: object) => ({
+    type: 'object',
+    properties: { kind: { const: kind }, [name]: field },
+    required: ['kind', name],
+    additionalProperties: false,
+  })
+  const card = branch('card', 'number', { type: 'string' })
+  const bank = branch('bank', 'iban', { type: 'string', minLength: 15 })
+  const short = { kind: 'bank', iban: 'NO93' }
+  const byReference = {
+    $id: 'https://example.com/order',
+    $defs: {
+      card,
+      bank,
+      'a/b c': { anyOf: [{ $ref: '#/$defs/card' }, { $ref: '#/$defs/bank' }, false] },
+    },
+    items: { oneOf: [{ type: 'null' }, { $ref: '#/$defs/a~1b%20c' }] },
+  }
+  const tags = { items: { type: 'string' }, contains: { const: 'main' }, maxContains: 1 }
+
+  test.each<[string, Record<string, unknown>, unknown, unknown[]]>([
+    ['oneOf', { oneOf: [card, bank] }, short, [['iban']]],
+    ['anyOf', { anyOf: [bank, card] }, short, [['iban']]],
+    ['references', byReference, [null, short], [[1, 'iban']]],
+    ['an unknown tag', { oneOf: [card, bank] }, { kind: 'cash' }, [['kind']]],
+    ['no tag', { anyOf: [{ required: ['a'] }, { required: ['b'] }] }, {}, [[]]],
+    ['two that fit', { oneOf: [card, {}, { type: 'object' }, bank] }, {}, [[]]],
+    ['contains', tags, ['a', 7], [[1], []]],
+    ['maxContains', tags, [7, 'main', 'main', 'b'], [[0], []]],
+  ])('has issues: %s', async (_, schema, data, paths) => {
+    expect((await issuesOf(schema, data)).map(({ path }) => path)).toEqual(paths)
+  })
+
+  test('is named in the message', async () => {
+    const { values } = await scene({ filters: { a: { schema: { oneOf: [card, bank] } } } })
+    expect((await errorOf(values.set('a', short))).message).toContain("'/iban' must NOT have fewer")
+  })
+})
+
 test('a custom check that puts a null of the data into a path refuses the write like any other', async () => {
   const schema = z.array(z.any()).superRefine((articles, context) => {
     for (const article of articles)
@@ -118,7 +158,7 @@ describe('limits', () => {
   test('a large union leaves room for fewer values', async () => {
     const items = { oneOf: Array.from({ length: 100 }, (_, n) => ({ const: n })) }
     const schema = { properties: { name: { type: 'string' }, list: { items } } }
-    expect(await issuesOf(schema, { name: 1, list: [''] })).toHaveLength(50)
+    expect(await issuesOf(schema, { name: 1, list: [''] })).toHaveLength(2)
     expect(await issuesOf(schema, { name: 1, list: Array(900).fill('') })).toHaveLength(1)
   })
 
@@ -129,7 +169,7 @@ describe('limits', () => {
     let data = {}
     for (let depth = 0; depth < 60; depth++) data = { kind: 'c', next: data }
     const issues = await issuesOf({ anyOf: [branch('a'), branch('b')] }, data)
-    expect(issues.map(({ path }) => path)).toEqual([['kind'], ['kind'], []])
+    expect(issues.map(({ path }) => path)).toEqual([[]])
   })
 
   test('maxLength still keeps a text from a pattern that takes exponential time', async () => {

@@ -2,6 +2,8 @@ import type { Ajv, ErrorObject, Options } from 'ajv'
 import { namesIn } from '../../core/copy.ts'
 import { MAX_ISSUES, type SchemaIssue } from '../../core/issues.ts'
 import { isObject } from '../../core/value.ts'
+import { type CountErrors, dropOtherBranches } from './ajv-unions.ts'
+import { stepTo } from './violation.ts'
 
 // With `allErrors`, Ajv goes on after a failed check. It then visits each element of an array that is too long, tries
 // a pattern on a text that is too long, and takes exponential time on a recursive `anyOf`. This file bounds that work.
@@ -14,6 +16,9 @@ const TEXT_UNIT = 200
 
 /** A read counts once more for this many branches of unions in the schema, since each branch may make an error. */
 const BRANCH_UNIT = 25
+
+/** The key under which Ajv finds the schema and its parts. */
+const ROOT = 'skerry-root'
 
 interface Budget {
   left: number
@@ -37,8 +42,9 @@ export function allErrorsFinder(
       toString: () => String(compiled),
     }
   }
-  const validate = newAjv({
+  const ajv = newAjv({
     allErrors: true,
+    verbose: true,
     code: { regExp: Object.assign(regExp, { code: '' }) },
   })
     .removeKeyword('maxLength')
@@ -53,13 +59,22 @@ export function allErrorsFinder(
         return fits
       },
     })
-    .compile(schema)
+    .addSchema(schema, ROOT)
+  const validate = ajv.getSchema(ROOT)!
+  const pointers = new Map(listObjects(schema, `${ROOT}#`))
   const costOfRead = 1 + Math.floor(branchesIn(schema) / BRANCH_UNIT)
   return (value) => {
+    const budget = { left: MAX_READS, costOfRead }
+    const count: CountErrors = (parent, part, data) => {
+      const check = ajv.getSchema(`${pointers.get(parent)}/${part}`)!
+      // An object is metered already.
+      return check(isObject(data) ? data : metered(data, budget)) ? 0 : check.errors!.length
+    }
     try {
-      return validate(metered(value, { left: MAX_READS, costOfRead }))
-        ? undefined
-        : validate.errors!
+      if (validate(metered(value, budget))) return undefined
+      // Telling the branches of unions apart reads their values again.
+      budget.left += 2 * MAX_READS
+      return dropOtherBranches(validate.errors!, count)
     } catch (error) {
       if (error instanceof BudgetSpent) return undefined
       throw error
@@ -67,6 +82,14 @@ export function allErrorsFinder(
       tooLong = undefined
     }
   }
+}
+
+/** Lists each object of a schema with its address. */
+function* listObjects(part: unknown, pointer: string): Iterable<[object, string]> {
+  if (!isObject(part)) return
+  yield [part, pointer]
+  for (const [name, inner] of Object.entries(part))
+    yield* listObjects(inner, `${pointer}/${encodeURIComponent(stepTo(name).slice(1))}`)
 }
 
 function branchesIn(schema: unknown): number {

@@ -2,6 +2,7 @@ import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
+import { hasAlternatives } from './ajv-unions.ts'
 import { isStandardSchema, standardViolationOf, type StandardSchema } from './standard-schema.ts'
 import { fieldAt, stepTo, type Violation } from './violation.ts'
 
@@ -118,12 +119,19 @@ function compiled(name: string, schema: JsonSchema): Check {
     let allErrorsOf: ReturnType<typeof allErrorsFinder> | undefined
     return (value) => {
       if (validate(value)) return undefined
-      const first = validate.errors!
-      const issues = () => {
+      const union = validate.errors!.findLast(hasAlternatives)
+      const first = union ? [union] : validate.errors!
+      let all: readonly ErrorObject[] | undefined
+      const findAll = () => {
         allErrorsOf ??= allErrorsFinder(schema, (options) => newAjv(draft, options))
-        return issuesOf(allErrorsOf(value) ?? first, value)
+        return (all ??= allErrorsOf(value) ?? first)
       }
-      return { fault: faultText(first[0]!), field: issueOf(first[0]!, value).path, issues }
+      const named = (union ? findAll() : first)[0]!
+      return {
+        fault: faultText(named),
+        field: issueOf(named, value).path,
+        issues: () => issuesOf(findAll(), value),
+      }
     }
   } catch (error) {
     throw skerryError('OPTION_INVALID', name, 'this schema', messageOf(error))
