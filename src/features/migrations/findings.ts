@@ -34,7 +34,7 @@ export function migrationFindings(
     const paths = [...unconverted].sort().slice(0, MAX_NAMED_PATHS)
     add(
       `can’t convert ${counted(unconverted.size, 'entry', 'entries')}, such as ${listed(paths)}.`,
-      'Add the missing rows to ‘values’, or correct the entries. Where the old and the new field disagree, as after a change of ‘values’ or if the new one was empty, patch the right one with its value. Counters, objects, file references, and entries that are too large or future-dated are not converted.',
+      'Add the missing rows to ‘values’, or correct the entries. Where the old and the new field disagree, as after a change of ‘values’ or if the new one was empty, patch the right one with its value. If the new name was in use already, move that value to another field. Counters, objects, file references, and entries that are too large or future-dated are not converted.',
       paths,
     )
   }

@@ -79,7 +79,10 @@ export class NodeMigrator implements Migrator {
       throw skerryError('PATCH_INVALID', why)
     }
     const patched = leaves?.map(([key]) => key)
-    const { data, oldFields, ambiguous } = merge.translate(given, steps, patched)
+    // An edit of one field must not replace the other one, while that has a value of its own.
+    const colliding = patched && this.inspect(before)?.conversion.colliding
+    const applied = steps.filter((step) => step.isRetired || !colliding?.has(step))
+    const { data, oldFields, ambiguous } = merge.translate(given, applied, patched)
     for (const step of ambiguous) {
       const [from, to] = [merge.dotted(step.from!), merge.dotted(step.to)]
       if (step.isRetired || (before && merge.retiredFieldIn(before, [from])))

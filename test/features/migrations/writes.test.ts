@@ -358,6 +358,42 @@ test('after a correction of values, retirement waits for each entry that has the
   )
 })
 
+describe('a new name that is in use already', () => {
+  const TITLE = { from: 'name', to: 'title' }
+  const ADA = { name: 'Ada', title: 'Dr' }
+
+  test.each([{}, { name: 'Ada' }, { title: 'Dr' }])(
+    'keeps both values of an entry that was patched by %j, and reports it',
+    async (patch) => {
+      const node = await depot({}, { ...ADA, ...('name' in patch && { name: 'A' }) })
+      await node.values.patch('stops/1', patch)
+      for (const retired of [false, true]) {
+        const backfill = migrate(node, [{ ...TITLE, retired }])
+        await backfill.catchUp()
+        expect(await node.stop()).toEqual(ADA)
+        expect([...backfill.unconverted]).toEqual(['stops/1'])
+      }
+    },
+  )
+
+  test('keeps both through edits, until one is removed', async () => {
+    const node = await depot({}, ADA)
+    await migrate(node, [TITLE]).catchUp()
+    await node.values.patch('stops/1', { name: 'Ada L.' })
+    await node.values.set('stops/1', { ...(await node.stop()), title: 'Prof' })
+    expect(await node.stop()).toEqual({ name: 'Ada L.', title: 'Prof' })
+    await node.values.patch('stops/1', { title: null, degree: 'Prof' }, { form: 'merge-patch' })
+    expect(await node.stop()).toMatchObject({ name: 'Ada L.', title: 'Ada L.', degree: 'Prof' })
+  })
+
+  test('erases nothing if it was removed before the migration', async () => {
+    const node = await depot({}, ADA)
+    await node.values.patch('stops/1', { title: null }, { form: 'merge-patch' })
+    await migrate(node, [TITLE]).catchUp()
+    expect(await node.stop()).toMatchObject({ name: 'Ada', title: 'Ada' })
+  })
+})
+
 test.each([[''], [null], [[]]])('a new field that held %j erases no old value', async (street) => {
   const data = { address: 'Quay', place: { street } }
   const node = await depot({}, data)

@@ -36,6 +36,8 @@ export class Conversion {
   readonly oldWrites = new Map<Step, bigint>()
   /** The steps whose fields disagree, while neither timestamps nor checksums tell which one was edited. */
   readonly ambiguous = new Set<Step>()
+  /** The steps whose fields have never been in sync, and each have a value of their own. */
+  readonly colliding = new Set<Step>()
   /** True if a step had to leave its fields as they are. */
   isUnconverted = false
   /** True if other `values` have made a pair. Either field may be a user's edit, so neither is corrected. */
@@ -110,7 +112,9 @@ export class Conversion {
     const read = (key: string) => ({ value: this.values.get(key), write: this.#lastWrite(key) })
     const pair = { from: read(step.from!), to: read(step.to), checksums: read(step.checksums) }
     const { from, to, checksums } = pair
-    const later = laterEdit(pair)
+    const isPaired = checksums.value !== undefined || this.#isNewPatch || this.#wasRetired(step)
+    // A removal from before the migration says nothing about the other field.
+    const later = isPaired || (from.value && to.value) ? laterEdit(pair) : undefined
     const source = later && pair[later].write
     const changed = changedSides(pair, source)
     let isInSync = changed !== undefined && !changed.from && !changed.to
@@ -141,6 +145,12 @@ export class Conversion {
       return
     }
     const follower = OTHER[leader]
+    // The new name may have been in use with another meaning.
+    if (!isPaired && !isBlank(pair[follower].value) && contradicts(step, pair)) {
+      this.colliding.add(step)
+      this.isUnconverted = true
+      return
+    }
     const isRemoved = step.isRetired && !from.value && !checksums.value
     if (isRemoved && leader === 'to') return
     if (leader === 'from' && !isInSync && (source ?? from.value))
@@ -155,6 +165,12 @@ export class Conversion {
       const both = [step.from!, step.to].map((key) => checksumOf(this.values.get(key)))
       this.#put(step.checksums, `"${both.join('')}"`, source)
     }
+  }
+
+  /** True if the fields were in sync, until a retirement removed the old one and the checksums. */
+  #wasRetired({ from, checksums }: Step): boolean {
+    const keys = [checksums, retirementMarker(from!)]
+    return keys.some((key) => this.#lastWrite(key).author.origin === RETIRED_ORIGIN)
   }
 
   /** Sets a field as part of the write `source` if that wins the merge, and otherwise by a derived write. */
