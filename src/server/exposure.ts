@@ -1,4 +1,3 @@
-import type { FastifyInstance } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { httpUrl } from '../core/address.ts'
 import { warnOperator } from './log.ts'
@@ -56,15 +55,4 @@ export function warnOfPlainToken(options: ResolvedOptions): void {
     const message = `this node's token goes to ${url} unencrypted, so anybody on the way can use it; use https://, or --allow-plain-peer-token in a network that you trust`
     warnOperator(logger, { url }, message)
   }
-}
-
-/** Warns of each route that the program adds without saying who may call it. */
-export function warnOfUnguardedRoutes(app: FastifyInstance, options: ResolvedOptions): void {
-  if (!options.authenticates) return
-  app.addHook('onRoute', ({ method, url, config }) => {
-    // Fastify adds a HEAD route to each GET route.
-    if (config?.access !== undefined || config?.open || method === 'HEAD') return
-    const message = `the route ${String(method)} ${url} checks no permission, so every user may call it, and with 'anonymous' everybody; set config.access to the permissions that it needs, or to 'identity' if that is intended`
-    warnOperator(options.logger, { url }, message)
-  })
 }

@@ -22,7 +22,6 @@ import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
 import { MAX_HEADER_BYTES, type Principal } from './access/access.ts'
-import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
 import {
   diagnoseActions,
@@ -53,7 +52,6 @@ import { type Logger, silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
 import { diagnoseRepeatedNames } from './access/repeated-names.ts'
-import { warnOfUnguardedRoutes } from './exposure.ts'
 import { operations } from './openapi/operations.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
@@ -194,10 +192,7 @@ export class Server {
     if (feature.leave) this.#closeHooks.add('stopping', () => feature.leave!(), name)
     if (feature.stop) this.#closeHooks.add('drained', () => feature.stop!(), name)
     if (feature.routes === undefined) return
-    const routes = async (scope: FastifyInstance): Promise<void> => {
-      declareAccess(scope, OPERATORS)
-      feature.routes!(scope, this)
-    }
+    const routes = async (scope: FastifyInstance): Promise<void> => feature.routes!(scope, this)
     void this.app.register(namedPlugin(name, routes))
   }
 
@@ -578,7 +573,6 @@ export class Server {
       done()
     })
     this.#accessControl.guard(app)
-    warnOfUnguardedRoutes(app, this.#options)
     addNodeHeader(app, this.id)
     app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),

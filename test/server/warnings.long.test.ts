@@ -100,18 +100,6 @@ test.for<[Record<string, number>, number]>([
   expect((await created({ tokenFile, history })).count('covers public paths')).toBe(times)
 })
 
-test.for<[object, number]>([
-  [{}, 1],
-  [{ access: 'identity' }, 0],
-  [{ access: [['read', 'sales/*']] }, 0],
-  [{ open: true }, 0],
-])("a program's route with %j warns %i times", async ([config, times]) => {
-  const { node, count } = await created({ tokenFile: fileWith('{"tokens":[]}') })
-  node.app.get('/_mine/report', { config }, async () => 'report')
-  await node.listen()
-  expect(count('checks no permission')).toBe(times)
-})
-
 test('a removed user who is back in the token file causes one warning, also after a stop', async () => {
   const [ada, sam] = await Promise.all([account('ada'), account('sam')])
   const textOf = (...users: object[]) =>

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Commitment } from '../../core/commitment.ts'
+import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { assertMay, EVERYONE, mayConditionally, type Principal, type Verb } from './access.ts'
 
@@ -33,16 +34,16 @@ export function unlessConditional({ principal }: FastifyRequest, ...demand: Dema
   return mayConditionally(principal, ...demand) ? [] : [demand]
 }
 
-/** Sets the default access for the routes of a scope. */
-export function declareAccess(scope: FastifyInstance, access: Access): void {
-  scope.decorate('routeAccess', { getter: () => access })
-}
+const NAMED_ACCESS: readonly string[] = ['nothing', 'identity', 'within']
 
-/** Makes every route added later check its declared access before the body is read. */
+/** Makes every route added later check its access before the body is read. One that names none is for operators. */
 export function enforceAccess(app: FastifyInstance): void {
-  app.addHook('onRoute', function (route) {
-    const access = route.config?.access ?? this.routeAccess
-    if (access === undefined) return
+  app.addHook('onRoute', (route) => {
+    const access = route.config?.access ?? (route.config?.open === true ? 'nothing' : OPERATORS)
+    if (typeof access === 'string' && !NAMED_ACCESS.includes(access)) {
+      const why = "it must be 'identity', or a list such as [['read', 'tasks/*']]"
+      throw skerryError('OPTION_INVALID', `config.access of ${route.url}`, access, why)
+    }
     route.config = { ...route.config, access }
     if (typeof access === 'string') return
     const demandsOf = typeof access === 'function' ? access : () => access
@@ -93,12 +94,8 @@ export function isNode(principal: Principal): boolean {
 }
 
 declare module 'fastify' {
-  interface FastifyInstance {
-    /** The default access rule for the routes of this Fastify scope, set by {@link declareAccess}. */
-    readonly routeAccess?: Access
-  }
   interface FastifyContextConfig {
-    /** The access rule for this route. An application's routes default to `identity`, which admits any principal. */
+    /** Who may call this route. Default: callers with the permission `admin`. */
     access?: Access
   }
 }

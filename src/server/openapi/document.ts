@@ -42,17 +42,15 @@ export class Routes {
   #actions: readonly ActionRoute[] = []
   #authenticator: Authenticator | undefined
   readonly #keys = new Set<string>()
-  readonly #undeclared = new Set<string>()
 
   /** Installs a hook that records each route added to `app` from now on, for the OpenAPI document. */
   record(app: FastifyInstance, features: readonly Feature[]): void {
     this.#features = features
-    app.addHook('onRoute', ({ method, url, config }) => {
+    app.addHook('onRoute', ({ method, url }) => {
       for (const name of [method].flat()) {
         // Fastify adds a HEAD to each GET.
         if (name === 'HEAD') continue
         this.#keys.add(`${name} ${url}`)
-        if (config?.access === undefined) this.#undeclared.add(`${name} ${url}`)
       }
     })
   }
@@ -99,11 +97,6 @@ export class Routes {
   /** The method and URL pattern of every route, such as `GET /_skerry/status`. */
   get keys(): readonly string[] {
     return [...this.#keys]
-  }
-
-  /** The routes that declare no required permissions. Any caller that passes authentication may use them. */
-  get undeclared(): readonly string[] {
-    return [...this.#undeclared]
   }
 
   /** The OpenAPI 3.1 document, with all actions. Routes without a description are left out. */

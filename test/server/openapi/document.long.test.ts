@@ -71,7 +71,7 @@ test('a route is described with its parameters, body, answers and errors; others
       },
     },
   })
-  expect([paths!['/_bare'], node.routes.undeclared]).toEqual([undefined, ['GET /_bare']])
+  expect(paths!['/_bare']).toBeUndefined()
   expect(paths!['/healthz']).not.toHaveProperty('get.parameters')
   expect([security, components!['securitySchemes']]).toEqual([
     [{ bearer: [] }, {}],

@@ -279,7 +279,11 @@ test('a node that authenticates may listen on any address', async () => {
 
 test('routes of an application are closed too, unless they are open', async () => {
   const server = await createServer({ memory: true, port: 0, tokenFile: await tokenFile() })
-  server.app.get('/_mine/name', async ({ principal }) => principal.name)
+  server.app.get(
+    '/_mine/name',
+    { config: { access: 'identity' } },
+    async ({ principal }) => principal.name,
+  )
   server.app.get('/_mine/open', { config: { open: true } }, async () => 'open')
   const get = async (url: string, headers = {}) =>
     (await server.app.inject({ url, headers })).payload

@@ -1,0 +1,42 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { type Access, createServer } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
+
+const tokenFor = (name: string) => `${name}-0123456789abcdef`
+
+async function createNode() {
+  const tokenFile = join(scratchDir(), 'tokens.json')
+  const tokens = [
+    { name: 'till', token: tokenFor('till'), rights: [{ verbs: ['read'], paths: ['sales/*'] }] },
+    { name: 'root', token: tokenFor('root'), rights: [{ verbs: ['admin', 'read', 'write'] }] },
+  ]
+  const anonymous = [{ verbs: ['read'], paths: ['news/*'] }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens, anonymous }))
+  const node = await createServer({ memory: true, port: 0, tokenFile })
+  onTestFinished(() => node.close())
+  return node
+}
+
+test.each<[object, number[]]>([
+  [{}, [401, 403, 200]],
+  [{ access: [['read', 'sales/*']] }, [401, 200, 200]],
+  [{ access: 'identity' }, [200, 200, 200]],
+  [{ open: true }, [200, 200, 200]],
+])('a route with %j answers a visitor, a user and an operator by %j', async (config, expected) => {
+  const node = await createNode()
+  node.app.get('/_mine', { config }, async () => 'salaries')
+  node.use({ name: 'own', routes: (app) => void app.get('/_own', { config }, async () => 'wages') })
+  const callers = ['till', 'root'].map((name) => ({ authorization: `Bearer ${tokenFor(name)}` }))
+  for (const url of ['/_mine', '/_own']) {
+    const asked = [{}, ...callers].map((headers) => node.app.inject({ url, headers }))
+    expect((await Promise.all(asked)).map(({ statusCode }) => statusCode)).toEqual(expected)
+  }
+})
+
+test('a route whose access is an unknown word is refused', async () => {
+  const { app } = await createNode()
+  const config = { access: 'admin' as Access }
+  expect(() => app.get('/_mine', { config }, async () => 'salaries')).toThrow('config.access')
+})
