@@ -4,7 +4,6 @@ import { collectionOptions, joinState } from 'skerry/tanstack'
 import type { Paths } from './schema.ts'
 
 export const client = connect<Paths>(location.origin, {
-  strict: true,
   offline: 'rental',
   // The node sends only the entries of the user's company.
   keep: [

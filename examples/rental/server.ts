@@ -48,7 +48,6 @@ if (!existsSync(tokenFile)) {
 }
 
 const node = await createServer({
-  strict: true,
   app,
   tokenFile,
   data: 'rental/data',

@@ -13,13 +13,7 @@ import {
 import type { Applied } from '../core/rollout.ts'
 import { type Amounts, serializable } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
-import {
-  type Count,
-  type CountQuery,
-  type Found,
-  type ListQuery,
-  withSource,
-} from '../core/query/options.ts'
+import { type Count, type CountQuery, type Found, type ListQuery } from '../core/query/options.ts'
 import {
   dateMistake,
   deleteMistake,
@@ -29,11 +23,10 @@ import {
   watchMistake,
 } from '../core/mistakes/arguments.ts'
 import { cursorWarning } from '../core/mistakes/cursor.ts'
-import { readTimeMistake } from '../core/query/milliseconds.ts'
-import type { Mistake } from '../core/strictness.ts'
+import { timeMistake } from '../core/query/milliseconds.ts'
 import { Connection, retryDelayMs } from './connection.ts'
 import { type Entry, timestampOf } from './entry.ts'
-import { blocksConnection, type ClientError, clientError, errorIn } from './error.ts'
+import { blocksConnection, type ClientError, clientError, errorIn, refuseMistake } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
 import { answerIn, targetFor, DEVICE_READS, type DeviceReads } from './find.ts'
@@ -77,7 +70,6 @@ export class Client {
   readonly #urls: readonly string[]
   readonly #requests: Requests
   readonly #warn: (message: string) => void
-  readonly #report: (mistake: Mistake | undefined) => void
   readonly #watches = new Map<string, SharedWatch>()
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of rooms and of offline mode's own subscriptions, by request id. */
@@ -110,7 +102,6 @@ export class Client {
     this.#platform = platform
     this.#urls = resolved.urls
     this.#warn = resolved.warn
-    this.#report = resolved.report
     this.#placeholders = new Placeholders(platform)
     const identity = (this.#identity = new Identity(
       {
@@ -122,7 +113,7 @@ export class Client {
     this.sync = new SyncStatus(
       async (what, pattern, only) => {
         if (what === 'catchUp') return this.#catchUp(this.#scope())
-        this.#report(selectionMistake(pattern, only))
+        refuseMistake(selectionMistake(pattern, only))
         return this.#offline?.decide(identity.scope, what, pattern, only)
       },
       resolved.name === undefined,
@@ -277,12 +268,10 @@ export class Client {
    * await client.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name', limit: 50 })
    */
   async list<T = unknown>(glob: string, options?: ListQuery<NoInfer<T>>): Promise<Found<Entry<T>>> {
-    const found = (await this.#read('list', this.#targetFor(glob, options))) as Found<Entry<T>>
-    const mistake = listMistake(glob)
-    this.#report(mistake)
-    return mistake
-      ? withSource([...found], found.source!, [mistake.message], found.complete)
-      : found
+    const target = this.#targetFor(glob, options)
+    assertText(target)
+    refuseMistake(listMistake(glob))
+    return (await this.#read('list', target)) as Found<Entry<T>>
   }
 
   /**
@@ -292,7 +281,7 @@ export class Client {
    * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
    */
   async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
-    this.#report(optionsMistake(options))
+    refuseMistake(optionsMistake(options))
     const target = this.#targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
@@ -341,11 +330,10 @@ export class Client {
    * were deleted, use {@link Client.batch}, whose results have `deleted`.
    * @throws ClientError
    */
-  delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome>
-  async delete(pattern: string, options?: WriteOptions, array?: unknown): Promise<WriteOutcome> {
+  async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
     if (typeof options === 'function')
       throw clientError('CLIENT_OPTION_INVALID', 'options', "use 'where', not a function")
-    this.#report(deleteMistake(pattern, options, array))
+    refuseMistake(deleteMistake(pattern, options))
     return (await this.#write({ op: 'delete', path: pattern }, options)).outcome
   }
 
@@ -360,8 +348,8 @@ export class Client {
     if (writes.length === 0) return []
     const drafts = withConditions([...writes], options)
     for (const draft of drafts) {
-      if (draft.op === 'patch') this.#report(dateMistake(draft.data))
-      if (draft.op === 'delete') this.#report(deleteMistake(draft.path, draft))
+      if (draft.op === 'patch') refuseMistake(dateMistake(draft.data))
+      if (draft.op === 'delete') refuseMistake(deleteMistake(draft.path, draft))
     }
     const hasCondition = drafts.some(isConditional)
     if (!hasCondition) this.#placeholders.assertAllowed(drafts)
@@ -402,7 +390,7 @@ export class Client {
       pattern,
       typeof given[0] === 'object' ? (given.shift() ?? {}) : {},
     )
-    this.#report(watchMistake(given))
+    refuseMistake(watchMistake(given))
     const [listener, failed] = given as [
       ((value: unknown) => void)?,
       ((error: ClientError) => void)?,
@@ -436,7 +424,6 @@ export class Client {
       // The feed continues under the next user.
       route: () => this.#endpoint(this.#scope()),
       isClosed: () => this.#closed,
-      doubt: (message: string) => this.#report({ message }),
     }
     yield* follow(source, pattern, options) as AsyncGenerator<FeedChange<T>, void>
   }
@@ -493,10 +480,10 @@ export class Client {
    * too, with SKERRY_CLIENT_ERASED as their `lastError`. While nobody is signed in, erases the data of all users.
    * @param options.unsent true to erase the caller's undelivered writes too
    * @param options.allUsers with `unsent`: true to erase the data and unsent work of all users. It needs no key.
-   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost, or under `strict` the entries of
+   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost, or the entries of
    * `sync.state.setAside`. The client then stays open, unless they arose during this call.
    * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
-   * @throws SKERRY_ERASE_USER_UNKNOWN under `strict`, if no node has named the token's user; the client is closed
+   * @throws SKERRY_ERASE_USER_UNKNOWN if no node has named the token's user; the client is closed
    * @throws SKERRY_USER_CHANGED, SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({
@@ -618,7 +605,7 @@ export class Client {
 
   #targetFor(pattern: string, options: object | undefined): string {
     const target = targetFor(pattern, options)
-    this.#report(optionsMistake(options) ?? readTimeMistake(options))
+    refuseMistake(optionsMistake(options) ?? timeMistake(options))
     const warning = cursorWarning(options)
     if (warning) this.#warn(warning)
     return target
@@ -786,8 +773,6 @@ export class Client {
   #message(id: number, body: string): void {
     const shared = this.#watchesById.get(id)
     const fields = fieldsIn(body)
-    const warnings = fields.get('warnings')
-    if (warnings) (JSON.parse(warnings) as string[]).forEach(this.#warn)
     const leader = id === 0 ? fields.get('leader') : undefined
     if (leader !== undefined) {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })

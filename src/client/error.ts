@@ -72,6 +72,11 @@ export function errorsOf<Table extends Record<keyof Table, ErrorKind>>(table: Ta
 
 export const clientError = /* @__PURE__ */ errorsOf(clientErrors)
 
+/** Throws SKERRY_CALL_MISTAKEN if a rule of `core/mistakes` has found a mistake. */
+export function refuseMistake(mistake: string | undefined): void {
+  if (mistake !== undefined) throw clientError('CALL_MISTAKEN', mistake)
+}
+
 /** True if no connection will succeed until somebody acts: the node refuses the token, or one side is too old. */
 export function blocksConnection(error: ClientError | undefined): error is ClientError {
   return error?.status === 401 || error?.status === 426

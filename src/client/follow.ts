@@ -11,9 +11,8 @@ import {
 import { isGatewayAnswer } from '../core/gateway.ts'
 import { elementsIn, fieldsIn } from '../core/json.ts'
 import { readEntry, serializable } from '../core/value.ts'
-import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
-import type { Doubt } from '../core/strictness.ts'
-import { ClientError, clientError, type Refusal } from './error.ts'
+import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
+import { ClientError, clientError, type Refusal, refuseMistake } from './error.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
@@ -28,7 +27,6 @@ const TOKEN_RENEWALS = 3
 export interface FeedSource {
   readonly platform: Platform
   readonly status: SyncStatus
-  readonly doubt: Doubt
   /** Returns the node to ask, or undefined to wait for one. Throws if there will be none. */
   route(): Endpoint | undefined
   isClosed(): boolean
@@ -36,7 +34,7 @@ export interface FeedSource {
 
 /** Follows the feed over HTTP, at the node to which the client is connected. Outlasts any loss of the connection. */
 export function follow(source: FeedSource, pattern: string, options: FollowOptions) {
-  checkOptions('follow', options, FOLLOW_OPTIONS, source.doubt)
+  refuseMistake(unknownOptionMistake('follow', options, FOLLOW_OPTIONS))
   const { signal } = options
   async function ask(request: FeedRequest): Promise<FeedAnswer<FeedChange> | undefined> {
     for (let failures = 0, renewals = 0; !source.isClosed() && !signal?.aborted;) {

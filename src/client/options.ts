@@ -1,9 +1,9 @@
 import { isAppVersion } from '../core/devices.ts'
 import type { Migrations } from '../core/migration.ts'
 import { optionsMistake, tokenMistake } from '../core/mistakes/arguments.ts'
-import { type Mistake, warningOnce } from '../core/strictness.ts'
+import { warningOnce } from '../core/warning-once.ts'
 import type { Target } from './connection.ts'
-import { clientError } from './error.ts'
+import { clientError, refuseMistake } from './error.ts'
 import { targetFor } from './find.ts'
 import type { KeptList } from './kept-list.ts'
 import type { DeviceEncryption } from './offline/encryption-option.ts'
@@ -56,7 +56,7 @@ export interface ClientOptions<Kept extends string | KeptList = string | KeptLis
   readonly encryption?: DeviceEncryption
   /** With `offline`: the nodes' option `migrations`. Stored entries and queued writes then show in the new shape. */
   readonly migrations?: Migrations
-  /** True refuses calls that are probably mistakes with SKERRY_CALL_DOUBTFUL. Default false: the console warns once. */
+  /** Has no effect, since mistaken calls are always refused. `false` is an error. */
   readonly strict?: boolean
   /**
    * The version of your app, in up to 64 printable characters. The node shows it in its list of devices. Default none.
@@ -73,10 +73,7 @@ interface ResolvedClientOptions extends Target {
   readonly directory: string
   readonly device: boolean
   readonly usesTokens: boolean
-  readonly strict: boolean
   readonly warn: (message: string) => void
-  /** Refuses a mistaken call, or warns of it. */
-  readonly report: (mistake: Mistake | undefined) => void
 }
 
 const NAMES: readonly string[] = [
@@ -117,24 +114,16 @@ export function resolveClientOptions(
   const addresses = [url].flat()
   const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
-  const { strict = false, appVersion } = options
+  const { strict, appVersion } = options
+  if (strict === false) refuse('strict', 'leave it out; mistaken calls are always refused')
   if (appVersion !== undefined && !isAppVersion(appVersion))
     refuse('appVersion', 'use 1 to 64 printable characters')
   const warn = warningOnce((message) => platform.globals.console?.warn(`Skerry: ${message}`))
-  const report = (mistake: Mistake | undefined) => {
-    if (!mistake) return
-    const { message, isCertain } = mistake
-    if (isCertain || strict)
-      throw clientError(isCertain ? 'CALL_MISTAKEN' : 'CALL_DOUBTFUL', message)
-    warn(message)
-  }
-  report(optionsMistake(options))
-  if (typeof token !== 'function') report(tokenMistake(token))
+  refuseMistake(optionsMistake(options))
+  if (typeof token !== 'function') refuseMistake(tokenMistake(token))
   return Object.freeze({
-    strict,
     appVersion,
     warn,
-    report,
     urls,
     tokens: tokensOf(token, addresses, urls, warn),
     onToken: async (signedIn: SignedIn, live: string) => {
@@ -213,7 +202,7 @@ function tokensOf(
     const asked = token.length === 0 ? addresses.slice(0, 1) : addresses
     const tokens = await Promise.all(asked.map(async (address) => token(address)))
     // This only warns, since a token function that throws stands for the former user.
-    for (const mistake of tokens.map(tokenMistake)) if (mistake) warn(mistake.message)
+    for (const mistake of tokens.map(tokenMistake)) if (mistake) warn(mistake)
     return (url) => tokens[urls.indexOf(url)] ?? tokens[0]
   }
 }

@@ -81,7 +81,7 @@ export interface SyncState {
   readonly conflicts?: readonly ConflictingWrite[]
   /**
    * The number of entries that the node has lost, as by a restore, and that this device keeps for
-   * `skerry recover --devices`. No read shows them. Without `strict`, `erase()` discards them.
+   * `skerry recover --devices`. No read shows them. Only `erase({ unsent: true })` discards them.
    * Absent until the storage is open.
    */
   readonly setAside?: number | undefined

@@ -13,10 +13,12 @@ const STEPS = {
   allowUnboundSignatures: 'upgrade the nodes that run 0.1.0, and leave it out',
   'skerry person --upgrade-file': 'upgrade each node that reads the token file, and leave it out',
   'skerry backup --for': 'leave it out; to go back to 0.1.0, take that backup with 0.8.0',
+  'strict: false':
+    'leave it out, and correct the calls that docs/reference/mistakes.md lists; they are always refused',
   'limit.order': "write keep: 'newest' for 'desc', or keep: 'oldest' for 'asc'",
 } as const
 
-type Removed = keyof typeof STEPS
+export type Removed = keyof typeof STEPS
 
 /** @param label the option as the user wrote it, such as a flag or an environment variable */
 export function removedError(name: Removed, label: string = name): SkerryError {

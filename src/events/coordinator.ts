@@ -4,9 +4,9 @@ import { ReplicaSender } from './put/replica-sender.ts'
 import type { CommitLevel } from './placement/commit.ts'
 import { Emitter } from '../core/emitter.ts'
 import { quoted } from '../core/errors/excerpt.ts'
-import { batchItemMistake, eventMistake } from '../core/mistakes/events.ts'
-import { checkOptions, othersIn } from '../core/mistakes/options.ts'
-import { type Doubt, report } from '../core/strictness.ts'
+import { BATCH_ITEM_MISTAKE, eventMistake } from '../core/mistakes/events.ts'
+import { othersIn, unknownOptionMistake } from '../core/mistakes/options.ts'
+import { refuseMistake } from '../core/mistakes/refuse.ts'
 import {
   type BatchHandler,
   checkDelivery,
@@ -90,8 +90,6 @@ export type PutCallback = (error?: SkerryError, result?: PutResult) => void
  * replica. The failed peer gets the event later, by hinted handoff.
  */
 export class Coordinator extends Emitter<CoordinatorEvents> {
-  /** Handles calls that are probably mistakes. For Skerry's own routes; not a public API. */
-  readonly doubt: Doubt
   readonly #options: ResolvedOptions
   readonly #sender: ReplicaSender
   readonly #store: ReplicaStore | undefined
@@ -118,11 +116,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   constructor(
     storage: EventStorage | ReplicaStore,
     options: CoordinatorOptions,
-    doubt: Doubt = () => undefined,
     database?: LinkedDatabase,
   ) {
     super(options.env)
-    this.doubt = doubt
     this.#options = resolveOptions(options)
     this.#placement = new ReplicaPlaces(this.#options, this.#peers)
     this.#sender = new ReplicaSender(this.#options, storage, this.#peers, () =>
@@ -353,8 +349,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   ): Promise<PromiseSettledResult<PutResult>[]> {
     const texts = events.map((item) => {
       const text = this.#textOf(item.event)
-      if (othersIn(item, ['event', 'key']).length > 0)
-        report(batchItemMistake(typeof item.event === 'string', item.key !== undefined), this.doubt)
+      if (othersIn(item, ['event', 'key']).length > 0) refuseMistake(BATCH_ITEM_MISTAKE)
       return { key: item.key, text }
     })
     return this.putTexts(texts, level)
@@ -414,7 +409,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /** Like {@link scan}, but yields batches of JSON texts. */
   async *scanTexts(options: ScanOptions = {}): AsyncGenerator<readonly StoredText[], void> {
-    checkOptions('scan', options, SCAN_OPTIONS, this.doubt)
+    refuseMistake(unknownOptionMistake('scan', options, SCAN_OPTIONS))
     yield* this.#scan(this.#withKeyBounds(options))
   }
 
@@ -444,8 +439,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   ): Consumer {
     this.#readerFor('consume')
     this.#checkHandler(handler)
-    checkOptions('consumer', options, [...CONSUME_OPTIONS, 'batchSize'], this.doubt)
-    const resolved = checkDelivery(this.#withKeyBounds(options), this.doubt)
+    refuseMistake(unknownOptionMistake('consumer', options, [...CONSUME_OPTIONS, 'batchSize']))
+    const resolved = this.#withKeyBounds(options)
+    checkDelivery(resolved)
     if (resolved.worker && !this.#options.transport?.progress)
       throw skerryError('OPTION_INVALID', 'worker', 'given', "the transport has no 'progress'")
     const consumer = this.#consumers.begin(name, handler, resolved)
@@ -477,7 +473,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   #checkHandler(handler: unknown): void {
     if (typeof handler !== 'function')
-      this.doubt(
+      refuseMistake(
         'a consumer without a function handles no event; pass the name, the function, and then the options',
       )
   }
@@ -523,7 +519,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    */
   async repair(options: RepairOptions = {}): Promise<RepairReport> {
     await this.#opening
-    checkOptions('repair', options, REPAIR_OPTIONS, this.doubt)
+    refuseMistake(unknownOptionMistake('repair', options, REPAIR_OPTIONS))
     return this.#antiEntropy.repair(this.#withKeyBounds(options))
   }
 
@@ -634,7 +630,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   #textOf(event: unknown): string {
     const text = eventText(event)
-    report(eventMistake(event), this.doubt)
+    refuseMistake(eventMistake(event))
     return text
   }
 

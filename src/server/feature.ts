@@ -5,7 +5,6 @@ import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { MigrationReport } from '../core/fleet/report.ts'
-import type { Doubt } from '../core/strictness.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
@@ -178,8 +177,6 @@ export interface NodeContext {
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
   readonly metrics: Registry
-  /** Warns once of a call that is probably a mistake, or refuses it under the option `strict`. */
-  readonly doubt: Doubt
   /** False for `skerry serve`, where no program adds routes of its own. */
   readonly isEmbedded: boolean
 }

@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net'
 import type { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
+import { refuseMistake } from '../core/mistakes/refuse.ts'
 import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { QuotaUse } from '../state/quota.ts'
 import type { State } from '../state/state.ts'
@@ -108,7 +109,6 @@ export class Server {
   readonly #features: Feature[] = []
   readonly #env: Env
   readonly #logger: Logger
-  readonly #doubt: NodeContext['doubt']
   readonly #accessControl: AccessControl
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
@@ -132,7 +132,6 @@ export class Server {
     this.metrics = context.metrics
     this.#options = options
     this.#env = env
-    this.#doubt = context.doubt
     this.#logger = options.logger ?? silent
     this.#accessControl = context.accessControl
     this.#startedMs = env.monotonicMs()
@@ -289,7 +288,7 @@ export class Server {
   listen(): Promise<void>
   async listen(ignored?: unknown): Promise<void> {
     if (ignored !== undefined)
-      this.#doubt('listen() ignores its arguments; pass port and host to createServer')
+      refuseMistake('listen() takes no arguments; pass port and host to createServer')
     if (this.#phase === 'stopping') throw skerryError('NOT_READY')
     // Overlapping calls would start each feature twice.
     await (this.#listening ??= this.#listen().finally(() => (this.#listening = undefined)))

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import type { Env } from '../core/env.ts'
+import { refuseMistake } from '../core/mistakes/refuse.ts'
 import { covers, intersect } from '../core/path.ts'
 import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
@@ -9,14 +10,13 @@ import { Quota } from '../state/quota.ts'
 import { ActionPause } from '../state/action-pause.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict } from '../sync/options.ts'
-import { warningOnce } from '../core/strictness.ts'
+import { warningOnce } from '../core/warning-once.ts'
 import type { Principal } from './access/access.ts'
 import { isNode } from './access/policy.ts'
 import { logFailedAction, silent, warnOperator } from './log.ts'
 import { mergeWarning } from './merge-warning.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
-import { doubtOf } from './strictness.ts'
 
 /** The heap bytes to budget per character of a watched list. Covers parsed objects, JSON text and a margin. */
 const HEAP_PER_WATCHED_CHARACTER = 12
@@ -34,8 +34,6 @@ export function stateOn(
     store,
     env,
     ...parts,
-    // A handler of its own, so that clients can't use up the warnings of the node's other parts.
-    doubt: doubtOf(options),
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
     maxWatchBytes: getHeapStatistics().heap_size_limit / 4,
@@ -49,7 +47,7 @@ export function stateOn(
     merge: options.merge,
     static: options.static,
     readOnly: pulledKeys(options.allKeys),
-    checkPath: options.strict ? ownStoreRefusal(store, options) : undefined,
+    checkPath: ownStoreRefusal(store, options),
     evictAfterMs: options.evictAfterMs,
     mergedUnchecked: mergeWarning(env, options.logger),
     hookFailed: ({ hook, path, error }) =>
@@ -88,14 +86,13 @@ export function deviceConflictListener(
   }
 }
 
-/** Returns a check that refuses the patterns with a store of their own. Without `strict`, the feature pivot warns. */
+/** Returns a check that refuses the patterns with a store of their own. */
 function ownStoreRefusal(main: Store, options: ResolvedOptions): (path: string) => void {
-  const refuse = doubtOf(options)
   const keys = options.allKeys.filter(({ store = main }) => store !== main)
   return (path) => {
     const key = keys.find((each) => covers(each.path, path))
     if (key)
-      refuse(
+      refuseMistake(
         `'${key.path}' has a store of its own, so this write would never replicate; write to that store in the node's program`,
       )
   }

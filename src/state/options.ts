@@ -1,7 +1,6 @@
 import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
 import type { UncheckedMerge } from './rules/rules.ts'
-import type { Doubt } from '../core/strictness.ts'
 import type { DeviceConflict } from '../store/entry-store.ts'
 import type { Store } from '../store/store.ts'
 import type { HistoryCounts } from './rules/history-retention.ts'
@@ -46,8 +45,6 @@ export interface StateOptions {
   readonly readOnly?: readonly string[]
   /** The age in milliseconds after which replication evicts entries from this node, by glob. Default none. */
   readonly evictAfterMs?: ReadonlyMap<string, number>
-  /** Handles calls that are probably mistakes. Default: they pass. */
-  readonly doubt?: Doubt
   /** Throws for a path or glob at which sets, pushes and patches are refused, except those from a device's outbox. */
   readonly checkPath?: ((path: string) => void) | undefined
   /** Called after the commit of a device's write that has replaced a value unseen. It must not throw. */

@@ -12,9 +12,9 @@ import { serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
 import { optionsMistake, watchMistake } from '../core/mistakes/arguments.ts'
-import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
-import { readTimeMistake } from '../core/query/milliseconds.ts'
-import { type Doubt, report } from '../core/strictness.ts'
+import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
+import { timeMistake } from '../core/query/milliseconds.ts'
+import { refuseMistake } from '../core/mistakes/refuse.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import type { TextChange } from './feed/feed.ts'
 import { valueOf } from './rules/filters.ts'
@@ -85,13 +85,11 @@ export class ValueState {
   /** Access to the same entries with data as raw JSON text, so that numbers keep every digit as written. */
   readonly text: State
   readonly #listenerFailed: ListenerFailed
-  readonly #doubt: Doubt
   readonly #reads: ValueReads
   readonly #mirrors = new Map<string, Mirror>()
 
   constructor(text: State, listenerFailed: ListenerFailed, warn?: (message: string) => void) {
     this.#reads = new ValueReads(text, text.parts, warn)
-    this.#doubt = text.parts.doubt
     this.text = text
     this.#listenerFailed = listenerFailed
   }
@@ -192,7 +190,7 @@ export class ValueState {
     options: ValuePatchOptions = {},
   ): Promise<VersionedEntry<T>> {
     const data = jsonText(changes)
-    const form = formOf(changes, options.form, this.#doubt)
+    const form = formOf(changes, options.form)
     return this.#reads.versioned<T>(await this.text.patch(path, data, { ...options, ...form }))
   }
 
@@ -219,10 +217,8 @@ export class ValueState {
    * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED, SKERRY_WRITE_FAILED, SKERRY_RANGE_INVALID
    * @example await state.delete('todos/*', { where: { done: true } })
    */
-  delete(pattern: string, options?: WriteOptions & Matching): Promise<number>
-  delete(pattern: string, options: WriteOptions & Matching = {}, ...rest: []): Promise<number> {
-    // The further arguments tell `deleteMistake` of a call by `map`.
-    return this.text.delete(pattern, snapshotOf(options), ...rest)
+  delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
+    return this.text.delete(pattern, snapshotOf(options))
   }
 
   /**
@@ -239,7 +235,7 @@ export class ValueState {
    * ])
    */
   async batch(writes: readonly ValueWrite[], options: CommitOptions = {}): Promise<ValueResult[]> {
-    const requests = writes.map((write, item) => requestOf(write, item, this.#doubt))
+    const requests = writes.map(requestOf)
     return this.#values(await this.text.batch(requests, options))
   }
 
@@ -261,7 +257,7 @@ export class ValueState {
     decide: (read: Reads) => readonly ValueWrite[] | Promise<readonly ValueWrite[]>,
     options: TransactionOptions = {},
   ): Promise<ValueResult[]> {
-    const requests = async (read: Reads) => returnedRequests(await decide(read), this.#doubt)
+    const requests = async (read: Reads) => returnedRequests(await decide(read))
     return this.#values(await this.text.transact(this.#reads, requests, options))
   }
 
@@ -281,7 +277,7 @@ export class ValueState {
    * if (lost) await state.restore('docs/plan', lost.version)
    */
   async history<T = unknown>(path: string, options?: HistoryOptions): Promise<ValueVersions<T>> {
-    checkOptions('history', options, ['limit', 'before'], this.#doubt)
+    refuseMistake(unknownOptionMistake('history', options, ['limit', 'before']))
     const { versions, next } = await this.text.history(path, options)
     const page = { versions: versions.map((each) => versionValue<T>(each)) }
     return next === undefined ? page : { ...page, next }
@@ -359,8 +355,8 @@ export class ValueState {
   watch(pattern: string, ...given: unknown[]): Watch<unknown, SkerryError> {
     const options = typeof given[0] === 'object' ? (given.shift() ?? {}) : {}
     const range = rangeOf(options)
-    checkOptions('list', range, READ_OPTIONS.list, this.#doubt)
-    report(watchMistake(given) ?? optionsMistake(options) ?? readTimeMistake(range), this.#doubt)
+    refuseMistake(unknownOptionMistake('list', range, READ_OPTIONS.list))
+    refuseMistake(watchMistake(given) ?? optionsMistake(options) ?? timeMistake(range))
     const name = listName(pattern, queryOf(range))
     this.#reads.checkCursor(options)
     const mirror =
@@ -387,7 +383,7 @@ export class ValueState {
     pattern: string,
     options: FollowOptions = {},
   ): AsyncGenerator<FeedChange<T>, void> {
-    checkOptions('follow', options, FOLLOW_OPTIONS, this.#doubt)
+    refuseMistake(unknownOptionMistake('follow', options, FOLLOW_OPTIONS))
     const { feed, parts } = this.text
     const slice = new TimeSlice(parts.env)
     const ask = async (request: FeedRequest) => {

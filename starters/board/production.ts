@@ -6,7 +6,6 @@ import { productionSettings, serve } from './hosting.ts'
 const { url, options } = productionSettings(roles)
 const node = await createServer({
   ...options,
-  strict: true,
   id: 'board',
   app: 'dist',
   managePeople: true,

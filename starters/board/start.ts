@@ -16,7 +16,6 @@ if (!existsSync(tokenFile)) await writeAccessFiles('data')
 
 const isFirstStart = !existsSync('data/node')
 const node = await createServer({
-  strict: true,
   id: 'board',
   data: 'data/node',
   port: Number(process.env.PORT ?? 8800),

@@ -14,10 +14,10 @@ test('offline edits merge, and only members can write', { timeout: 60_000 }, asy
   const folder = mkdtempSync(join(tmpdir(), 'board-'))
   const passwords = await writeAccessFiles(folder)
   const tokenFile = join(folder, 'tokens.json')
-  const node = await createServer({ strict: true, memory: true, port: 0, tokenFile })
+  const node = await createServer({ memory: true, port: 0, tokenFile })
   await node.listen()
   const proxy = await LinkProxy.open(node.url)
-  const options = { strict: true, offline: true, WebSocket }
+  const options = { offline: true, WebSocket }
   const ada = connect<Paths>(node.url, { ...options, directory: join(folder, 'ada') })
   const bob = connect<Paths>(proxy.url, { ...options, directory: join(folder, 'bob') })
   t.after(async () => {

@@ -9,7 +9,6 @@ export type SendMail = (mail: { to: string; subject: string; text: string }) => 
 
 export async function createChat(options: ServerOptions, accounts: AccountOptions, send: SendMail) {
   const node = await createServer({
-    strict: true,
     id: 'chat',
     filters,
     index: { 'groups/*/messages/*': ['arrived', 'by'] },

@@ -49,7 +49,7 @@ test('late messages are unread, and nobody writes as another', { timeout: 60_000
     await call('sign-up/email', { name, email: `${name}@example.com`, password: randomUUID() })
     await call(/verify-email\S+/.exec(await mail)![0])
     const { token, user } = await call('skerry-token')
-    const options = { strict: true, offline: true, directory: join(folder, name), WebSocket }
+    const options = { offline: true, directory: join(folder, name), WebSocket }
     const client = connect<Paths>(url, { ...options, token })
     clients.push(client)
     return { id: user.id as string, call, client }

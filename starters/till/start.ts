@@ -23,7 +23,6 @@ const tokenFile = 'data/tokens.json'
 if (!existsSync(tokenFile)) await writeAccessFiles()
 
 const office = await createServer({
-  strict: true,
   id: 'office',
   data: 'data/office',
   port: Number(OFFICE_PORT),
@@ -40,7 +39,6 @@ if ((await office.state.list('articles/*')).length === 0) {
 }
 
 const shop = await createServer({
-  strict: true,
   id: 'shop',
   data: 'data/shop',
   port: Number(SHOP_PORT),

@@ -10,12 +10,12 @@ import { WebSocket } from 'ws'
 import { type Paths, sell } from './page/sales.ts'
 
 test('a sale made offline outlives a restart, and counts once', { timeout: 60_000 }, async (t) => {
-  const shop = await createServer({ memory: true, port: 0, strict: true })
+  const shop = await createServer({ memory: true, port: 0 })
   await shop.listen()
   await shop.state.set('stock/tea', { left: 10 })
   const line = await LinkProxy.open(shop.url)
   const directory = mkdtempSync(join(tmpdir(), 'till-'))
-  const open = () => connect<Paths>(line.url, { offline: true, strict: true, directory, WebSocket })
+  const open = () => connect<Paths>(line.url, { offline: true, directory, WebSocket })
   line.cut()
   let till = open()
   t.after(async () => {

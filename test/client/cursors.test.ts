@@ -9,11 +9,10 @@ test.each(['node', 'client', 'device'])(
   async (kind) => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
     onTestFinished(() => warn.mockRestore())
-    const node = await runningNode({ strict: true, logger: { ...silent, warn } })
+    const node = await runningNode({ logger: { ...silent, warn } })
     for (const n of [3, 1, 4, 2]) await node.state.set(`a/${n}`, { n })
     await node.state.patch('a/3', { done: true })
     const client = connected(node.url, {
-      strict: true,
       ...(kind === 'device' && { offline: true, keep: ['a/*'] }),
     })
     await client.sync.caughtUp()

@@ -112,16 +112,11 @@ test('an event that fails after its member has lost it goes to the next owner, a
 test.each([
   [{ worker: 'a1' }, 'cluster.worker(id)'],
   [{ deadLetter: 'dead/*' }, 'give a function'],
-  [{ worker: null, deadLetter: null }, 'is ignored'],
-])('the options %o are ignored with a warning', async (options, why) => {
+  [{ worker: null, deadLetter: null }, 'is no worker'],
+])('the options %o are refused', async (options, why) => {
   const site = await Site.of({}, 'a1')
-  await site.put('a1', 2)
-  const doubt = vi.spyOn(site.at('a1'), 'doubt')
-  const handler = vi.fn().mockRejectedValueOnce(new Error('down'))
-  site.at('a1').consumeBatches('totals', handler, options as unknown as ConsumeOptions)
-  await site.env.advance(5000)
-  expect(handler.mock.calls.map(([batch]) => (batch as unknown[]).length)).toEqual([2, 2])
-  expect(doubt).toHaveBeenCalledWith(expect.stringContaining(why))
+  const given = options as unknown as ConsumeOptions
+  expect(() => site.at('a1').consumeBatches('totals', vi.fn(), given)).toThrow(why)
 })
 
 test('`maxAttempts: 0` is refused', async () => {

@@ -121,7 +121,7 @@ test.for(['', '/batch'])(
   async (target) => {
     const warn = vi.fn()
     const logger = { info() {}, warn, error() {} }
-    const node = await runningNode({ strict: true, events, logger })
+    const node = await runningNode({ events, logger })
     const headers = { 'idempotency-key': 'receipt-1042' }
     const warnings = () => warn.mock.calls.filter(([, text]) => /Idempotency/.test(`${text}`))
     const key = generateKey()

@@ -9,7 +9,7 @@ import { connected, untilOnline } from '../client/connected.ts'
 import { runningNode } from '../server/running.ts'
 import { Caller, tokenFileOf } from './caller.ts'
 
-// Each mistake is tried through each interface that can express it, with and without `strict`.
+// Each mistake is tried through each interface that can express it.
 
 const [PATH, GLOB] = ['tasks/1', 'tasks/*']
 const TASK = { status: 'open', kind: 'secret', price: { net: 10 }, items: [{ n: 0 }, { n: 1 }] }
@@ -21,7 +21,7 @@ type Interface = (typeof INTERFACES)[number]
 type Call = readonly [method: string, path: string, ...given: unknown[]]
 
 /**
- * The outcome through each interface, in their order: R is refused, W warns or is refused under `strict`, `+` passes
+ * The outcome through each interface, in their order: R is refused, `+` passes
  * silently, and `.` can't be expressed. The offline client has no connection.
  */
 const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
@@ -31,75 +31,58 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'undefined as patch': ['RRR..', 'patch', PATH, undefined],
   'a JSON Patch': ['RRRR+', 'patch', PATH, [{ op: 'add', path: '/a', value: 1 }]],
   'an empty JSON Patch': ['RRRR+', 'patch', PATH, []],
-  'another array as patch': ['WWWRR', 'patch', PATH, ['secret']],
-  'a number over a number': ['WWWRW', 'patch', 'tasks/count', 7],
+  'another array as patch': ['RRRRR', 'patch', PATH, ['secret']],
+  'a number over a number': ['RRRRR', 'patch', 'tasks/count', 7],
   'a named format': ['..+..', 'patch', PATH, 7, { form: 'merge-patch' }],
   'an item by its index': ['RRR+R', 'patch', PATH, TICK],
-  'all items by their indexes': ['WWW+W', 'patch', PATH, { items: { 0: { n: 0 }, 1: { n: 5 } } }],
+  'all items by their indexes': ['RRR+R', 'patch', PATH, { items: { 0: { n: 0 }, 1: { n: 5 } } }],
   'one whole item by its index': ['RRR+R', 'patch', PATH, { items: { 0: { n: 0 } } }],
   'all items, one in part': ['RRR+R', 'patch', PATH, { items: { 0: { n: 0 }, ...TICK.items } }],
-  'an index behind another doubt': ['RRRWR', 'patch', PATH, { $inc: 1, ...TICK }],
-  'a missing index': ['WWWRW', 'patch', PATH, { items: { 2: { done: true } } }],
-  'a number at an index': ['WWWRW', 'patch', PATH, { items: { 1: 5 } }],
+  'an index behind an operator': ['RRRRR', 'patch', PATH, { $inc: 1, ...TICK }],
+  'a missing index': ['RRRRR', 'patch', PATH, { items: { 2: { done: true } } }],
+  'a number at an index': ['RRRRR', 'patch', PATH, { items: { 1: 5 } }],
   'an array turned into a map': ['+++R+', 'patch', PATH, { items: { oil: {} } }],
-  'a dotted key': ['WWWWW', 'patch', PATH, { 'price.net': 12 }],
-  'an operator': ['WWWWW', 'patch', PATH, { price: { net: { $inc: 1 } } }],
+  'a dotted key': ['RRRRR', 'patch', PATH, { 'price.net': 12 }],
+  'an operator': ['RRRRR', 'patch', PATH, { price: { net: { $inc: 1 } } }],
   'harmless keys': ['+++++', 'patch', PATH, { 'a.b': 1, $schema: 1, price: { 1: {} } }],
-  'an invalid Date': ['WWW..', 'patch', PATH, { price: { net: new Date(NaN) } }],
+  'an invalid Date': ['RRR..', 'patch', PATH, { price: { net: new Date(NaN) } }],
   'a valid Date': ['+++..', 'patch', PATH, { due: new Date(MS) }],
-  'merge that loses a field': ['RRRW.', 'set', PATH, { status: 'a' }, { merge: true }],
-  'merge that loses a nested field': [
-    'RRRW.',
-    'set',
-    PATH,
-    { ...TASK, price: {} },
-    { merge: true },
-  ],
-  'merge that loses nothing': ['RRWW.', 'set', PATH, { ...TASK, a: 1 }, { merge: true }],
-  'ifNotExists over an entry': ['RRRW.', 'set', PATH, {}, { ifNotExists: true }],
-  'ifNotExists without an entry': ['RRWW.', 'set', 'tasks/new', {}, { ifNotExists: true }],
+  'merge in a set': ['RRRR.', 'set', PATH, { status: 'a' }, { merge: true }],
+  'ifNotExists over an entry': ['RRRR.', 'set', PATH, {}, { ifNotExists: true }],
   'ifNoneMatch: true over an entry': ['RRRR.', 'set', PATH, {}, { ifNoneMatch: true }],
-  'ttl of a push': ['RRWW.', 'push', GLOB, {}, { ttl: 60 }],
-  'upsert of a patch': ['RRW..', 'patch', PATH, { a: 1 }, { upsert: true }],
+  'ttl of a push': ['RRRR.', 'push', GLOB, {}, { ttl: 60 }],
+  'upsert of a patch': ['RRR..', 'patch', PATH, { a: 1 }, { upsert: true }],
   'a delete after milliseconds': ['R.RRR', 'delete', GLOB, { where: { $created: { gt: MS } } }],
   'milliseconds in $or': ['R.RR.', 'delete', GLOB, { where: { $or: [{ $updated: { gte: MS } }] } }],
-  'a delete before milliseconds': ['W.WWW', 'delete', GLOB, { where: { $created: { lt: MS } } }],
-  'an empty range': ['W.WW.', 'delete', GLOB, { where: { $created: { gt: MS, lt: MS + 9 } } }],
+  'a delete before milliseconds': ['R.RRR', 'delete', GLOB, { where: { $created: { lt: MS } } }],
+  'an empty range': ['R.RR.', 'delete', GLOB, { where: { $created: { gt: MS, lt: MS + 9 } } }],
   'a bound of 0': ['+.+++', 'delete', GLOB, { where: { $created: { gt: 0 } } }],
   'an id after a glob': ['RRR..', 'delete', GLOB, 7],
-  'a glob from map': ['WWW..', 'delete', GLOB, 1, ['drafts/*', GLOB]],
-  'an id from map after a bound glob': ['RRR..', 'delete', GLOB, 7, 0, [7]],
+  'a glob from map': ['RRR..', 'delete', GLOB, 1],
   'ids after a glob': ['RRR..', 'delete', GLOB, new Set([7])],
   'no ids after a glob': ['RRR..', 'delete', GLOB, []],
   'conditions as a Map': ['RRR..', 'delete', GLOB, new Map([['status', 'done']])],
   'options that are not awaited': ['RRR..', 'delete', GLOB, Promise.resolve({ where: { a: 1 } })],
-  'an id after a path': ['WWW..', 'delete', 'tasks', 7],
-  'where: undefined': ['WWW..', 'delete', GLOB, { where: undefined }],
+  'an id after a path': ['RRR..', 'delete', 'tasks', 7],
+  'where: undefined': ['RRR..', 'delete', GLOB, { where: undefined }],
   'a misspelt field': ['R.RRR', 'delete', GLOB, { where: { staus: { ne: 'open' } } }],
   'swapped letters': ['R.RR.', 'delete', GLOB, { where: { 'pirce.net': { notIn: [9, 10] } } }],
-  'a similar field with other values': ['W.WRR', 'delete', GLOB, { where: { staus: { ne: 'a' } } }],
-  'a field two edits away': ['W.WRR', 'delete', GLOB, { where: { Staus: { ne: 'open' } } }],
-  'a numbered field': ['W.WRR', 'delete', GLOB, { where: { status2: { ne: 'open' } } }],
-  'a short similar field': ['W.WRR', 'delete', GLOB, { where: { kint: { ne: 'secret' } } }],
   'a field of some entries': ['+.+++', 'delete', GLOB, { where: { status: { ne: 'open' } } }],
   'a subtree': ['RRRRR', 'delete', 'tasks/**'],
-  'milliseconds in a list': ['WWWWW', 'list', GLOB, { where: { $created: { gt: MS } } }],
-  'milliseconds in a count': ['WWW..', 'count', GLOB, { from: BigInt(MS) }],
-  'milliseconds in a watch': ['WWW..', 'watch', GLOB, { to: BigInt(MS) }],
-  'a function as a query': ['WWW..', 'list', GLOB, () => false],
-  'a Map as a query': ['WWW..', 'count', GLOB, new Map()],
-  'a promise as a query': ['WWW..', 'watch', GLOB, Promise.resolve({})],
-  'a list without a *': ['WWW.R', 'list', PATH],
-  'options after a listener': ['WWW..', 'watch', GLOB, () => undefined, { limit: 1 }],
+  'milliseconds in a list': ['RRRRR', 'list', GLOB, { where: { $created: { gt: MS } } }],
+  'milliseconds in a count': ['RRR..', 'count', GLOB, { from: BigInt(MS) }],
+  'milliseconds in a watch': ['RRR..', 'watch', GLOB, { to: BigInt(MS) }],
+  'a function as a query': ['RRR..', 'list', GLOB, () => false],
+  'a Map as a query': ['RRR..', 'count', GLOB, new Map()],
+  'a promise as a query': ['RRR..', 'watch', GLOB, Promise.resolve({})],
+  'a list without a *': ['RRR.R', 'list', PATH],
+  'options after a listener': ['RRR..', 'watch', GLOB, () => undefined, { limit: 1 }],
 }
 
-async function nodeWithLog(options: ServerOptions = {}) {
-  const logged: string[] = []
-  const warn = (_fields: object, message: string) => void logged.push(message)
-  const node = await runningNode({ ...options, logger: { info() {}, error() {}, warn } })
+async function filledNode(options: ServerOptions = {}) {
+  const node = await runningNode(options)
   await reset(node.state)
-  logged.length = 0
-  return { node, logged }
+  return node
 }
 
 async function reset(state: Server['state'] | Client): Promise<void> {
@@ -167,19 +150,17 @@ async function callOn(api: object, [method, ...given]: Call): Promise<void> {
   if (method === 'watch') (result as { close(): void }).close()
 }
 
-async function open(way: Interface, strict: boolean) {
-  const isClient = way === 'client' || way === 'offline'
-  const { node, logged } = await nodeWithLog({ strict: strict && !isClient })
+async function open(way: Interface) {
+  const node = await filledNode()
   const api =
     way === 'offline'
-      ? await disconnected(node, { strict, keep: [GLOB] })
-      : isClient
-        ? connected(node.url, { strict })
+      ? await disconnected(node, { keep: [GLOB] })
+      : way === 'client'
+        ? connected(node.url)
         : node.state
   const remote = way === 'rest' ? overRest : way === 'command' ? byCommand : undefined
   return {
     api,
-    warnings: isClient ? consoleWarnings() : logged,
     make: (call: Call) => remote?.(node, call) ?? callOn(api, call),
     read: async () => JSON.stringify(await api.list(GLOB)),
   }
@@ -193,8 +174,8 @@ describe.each(INTERFACES)('%s', (way) => {
       .filter(([, [outcomes]]) => outcomes[INTERFACES.indexOf(way)] === outcome)
       .map(([name, [, ...call]]) => [name, call] as const)
 
-  test('refuses certain mistakes, and changes nothing', async () => {
-    const { make, read } = await open(way, false)
+  test('refuses mistakes, and changes nothing', async () => {
+    const { make, read } = await open(way)
     const before = await read()
     for (const [name, call] of rowsWith('R')) {
       await expect(make(call), name).rejects.toMatchObject(refusal(''))
@@ -202,99 +183,64 @@ describe.each(INTERFACES)('%s', (way) => {
     }
   })
 
-  test('warns once of doubtful calls, and refuses only those under strict', async () => {
-    const [strict, lenient] = [await open(way, true), await open(way, false)]
-    const before = await strict.read()
-    for (const [name, call] of rowsWith('W')) {
-      const error = await strict.make(call).catch((thrown: unknown) => thrown)
-      expect(error, name).toMatchObject(refusal('CALL_DOUBTFUL'))
-      expect(await strict.read(), name).toBe(before)
-      await lenient.make(call)
-      const isSame = (text: string) => String(error).includes(text.replace('Skerry: ', ''))
-      expect(lenient.warnings.filter(isSame), name).toHaveLength(1)
-      await reset(lenient.api)
-    }
-    expect(lenient.warnings.join()).not.toContain('secret')
-    for (const [, call] of rowsWith('+')) {
-      await strict.make(call)
-      await reset(strict.api)
+  test('accepts calls that only resemble mistakes', async () => {
+    const { make, api } = await open(way)
+    for (const [name, call] of rowsWith('+')) {
+      await expect(
+        make(call).then(() => 'done'),
+        name,
+      ).resolves.toBe('done')
+      await reset(api)
     }
   })
 })
 
-test('a doubtful call keeps its effect, and its repeat gives no second warning', async () => {
-  const [{ node, logged }, warnings] = [await nodeWithLog(), consoleWarnings()]
-  const client = connected(node.url)
-  for (const net of [11, 12]) await client.patch(PATH, { 'price.net': net })
-  expect((await client.get(PATH))!.data).toEqual({ ...TASK, 'price.net': 12 })
-  expect([logged.length, warnings.length]).toEqual([1, 1])
-  await connected(node.url, { strict: true }).patch(PATH, { 'price.net': null })
-  expect((await client.get(PATH))!.data).toEqual(TASK)
-  for (const api of [client, node.state]) {
-    expect((await api.list('tasks')).hints).toEqual([expect.stringContaining("add '/*'")])
-    expect((await api.list(GLOB, { to: BigInt(MS) })).hints!.join()).toContain('nanoseconds')
-  }
+test('strict: true is accepted, and strict: false fails with its upgrade step', async () => {
+  const { url } = await runningNode({ strict: true })
+  await untilOnline(connected(url, { strict: true }))
+  await expect(runningNode({ strict: false })).rejects.toMatchObject(refusal('OPTION_REMOVED'))
+  expect(() => connected(url, { strict: false })).toThrow('leave it out')
+})
+
+test('a field that an earlier mistake has left can be removed', async () => {
+  const { state } = await filledNode()
+  await state.set(PATH, { ...TASK, 'price.net': 12, $inc: {} })
+  expect((await state.patch(PATH, { 'price.net': null, $inc: null })).data).toEqual(TASK)
 })
 
 test('a batch is checked against the results of its earlier writes', async () => {
-  const { node } = await nodeWithLog({ strict: true })
-  const device = await disconnected(node, { keep: [GLOB], strict: true })
+  const node = await filledNode()
+  const device = await disconnected(node, { keep: [GLOB] })
   const tick = { op: 'patch', path: PATH, data: TICK } as const
-  for (const api of [node.state, connected(node.url, { strict: true }), device]) {
+  for (const api of [node.state, connected(node.url), device]) {
     await reset(node.state)
     const other = { op: 'set', path: 'tasks/2', data: 1 } as const
     await expect(api.batch([other, tick])).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
     const all = { op: 'delete', path: GLOB, where: undefined } as const
-    await expect(api.batch([other, all])).rejects.toMatchObject(refusal('CALL_DOUBTFUL'))
+    await expect(api.batch([other, all])).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
     await api.batch([{ op: 'set', path: PATH, data: { items: {} } }, tick])
     expect((await api.get(PATH))!.data).toEqual(TICK)
   }
 })
 
-test('a number or an empty list replaces {} with a warning, unless a read filter could hide fields', async () => {
-  const lenient = await nodeWithLog()
-  const strict = await nodeWithLog({ strict: true })
-  const filtered = await nodeWithLog({ filters: { [GLOB]: { read: () => ({ data: {} }) } } })
-  const patchOf = async ({ state }: Server, patch: unknown) => {
-    await state.set(PATH, {})
-    return state.patch(PATH, patch)
-  }
-  for (const patch of [7, []]) {
-    expect((await patchOf(lenient.node, patch)).data).toEqual(patch)
-    await expect(patchOf(strict.node, patch)).rejects.toMatchObject(refusal('CALL_DOUBTFUL'))
-    const hidden = filtered.node.state.patch(PATH, patch)
-    await expect(hidden).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
-  }
-  expect(lenient.logged.join()).toContain('replaces the whole entry')
-  for (const patch of ['{"a":1}', [{ op: 'add', path: '/a', value: 1 }]])
-    await expect(patchOf(lenient.node, patch)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
-
-  // The copy of a device is empty too, so only the node can refuse.
-  consoleWarnings()
-  const device = connected(filtered.node.url, { offline: true, keep: [GLOB] })
-  await device.sync.caughtUp()
-  await expect(device.patch(PATH, 7)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
-  expect(JSON.parse((await filtered.node.store.read(PATH))!.data!)).toEqual(TASK)
-})
-
 test('a device does not judge a patch by an entry that an unfinished write replaces', async () => {
-  const device = await disconnected((await nodeWithLog()).node, { keep: [GLOB] })
+  const device = await disconnected(await filledNode(), { keep: [GLOB] })
   await Promise.all([device.set(PATH, { items: {} }), device.patch(PATH, TICK)])
   expect((await device.get(PATH))!.data).toEqual(TICK)
 })
 
 test('the node checks the patch of a device that lacks the entry', async () => {
-  const { node } = await nodeWithLog()
+  const node = await filledNode()
   const device = connected(node.url, { offline: true })
   await untilOnline(device)
   await expect(device.patch(PATH, TICK)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   expect((await node.state.get(PATH))!.data).toEqual(TASK)
 })
 
-test('a strict node checks its clients, but no named format and no outbox of an earlier release', async () => {
-  const { node } = await nodeWithLog({ strict: true })
+test('a node checks its clients, but no named format and no outbox of an earlier release', async () => {
+  const node = await filledNode()
   const patching = connected(node.url).patch(PATH, { $set: {} })
-  await expect(patching).rejects.toMatchObject(refusal('CALL_DOUBTFUL'))
+  await expect(patching).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   const queued = () =>
     `[{"kind":"patch","stamp":${node.store.time() + 10n ** 9n},"path":"${PATH}","data":7}]`
   const named = JSON.stringify([{ op: 'patch', path: PATH, data: 7, form: 'merge-patch' }])
@@ -313,48 +259,26 @@ test('a strict node checks its clients, but no named format and no outbox of an 
   expect(await node.state.list(GLOB)).toEqual([])
 })
 
-test('entries that were written under an unset clock can be deleted by their times', async () => {
-  const { node } = await nodeWithLog()
-  const created = 3_600_000_000_000n
-  const queued = `[{"kind":"set","stamp":${created},"path":"tasks/early","data":1}]`
-  await new Caller(node, '').tell('deliver', '', queued)
-  expect(await node.state.get('tasks/early')).toMatchObject({ created })
-  const where = { $created: { gte: created, lt: 10n ** 18n } }
-  expect(await node.state.delete(GLOB, { where })).toBe(1)
-})
-
 test('a delete after milliseconds is refused where an index finds its entries', async () => {
-  const { node } = await nodeWithLog({ index: { [GLOB]: ['status'] } })
+  const node = await filledNode({ index: { [GLOB]: ['status'] } })
   for (const field of ['$created', '$updated']) {
     const deleting = node.state.delete(GLOB, { where: { status: 'open', [field]: { gt: MS } } })
     await expect(deleting).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   }
 })
 
-test('the options of a set are checked against the entry only if the writer may read it', async () => {
-  const { state } = (await nodeWithLog()).node
-  const setWith = (...verbs: string[]) => {
-    const by = { name: 'ada', may: (verb: string) => verbs.includes(verb) }
-    return state.set(PATH, {}, { by, merge: true } as never)
-  }
-  await expect(setWith('read', 'write')).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
-  await expect(setWith('write')).resolves.toMatchObject({ path: PATH })
-})
-
 test('no check reveals what permissions or read filters hide', async () => {
   const tokenFile = await tokenFileOf({ writer: [{ paths: [GLOB], verbs: ['write'] }] })
-  const { node } = await nodeWithLog({ strict: true, tokenFile })
+  const node = await filledNode({ tokenFile })
   const patch = { ...TICK, 'price.net': 1 }
   expect(await new Caller(node, 'writer').tell('patch', PATH, JSON.stringify(patch))).toBe(
     `1\n{"result":{"path":"${PATH}","index":"1"}}`,
   )
-  const filtered = await nodeWithLog({
-    filters: { [GLOB]: { read: () => ({ data: {} }) } },
-  })
-  const [client, warnings] = [connected(filtered.node.url), consoleWarnings()]
+  const filtered = await filledNode({ filters: { [GLOB]: { read: () => ({ data: {} }) } } })
+  const client = connected(filtered.url)
   await client.patch(PATH, patch)
-  await client.delete(GLOB, { where: { staus: { ne: 'open' } } })
-  expect(warnings).toEqual([expect.not.stringContaining('status')])
+  const deleting = client.delete(GLOB, { where: { status: { ne: 'open' } } })
+  await expect(deleting).rejects.toMatchObject(refusal('CONDITION_FIELD_UNKNOWN'))
 })
 
 test.each([
@@ -363,24 +287,16 @@ test.each([
   ['write', 'returned false or an Error', () => new Error('secret')],
   ['write', 'changed the data', (_: string, data: { kind?: string }) => void delete data.kind],
   ['delete', 'returned false', () => false],
-])('a %s filter that %s warns once, and refuses under strict', async (hook, words, run) => {
-  const filters = { 'notes/*': { [hook]: run } }
-  const [{ node, logged }, strict] = [
-    await nodeWithLog({ filters }),
-    await nodeWithLog({ filters, strict: true }),
-  ]
-  const use = ({ state }: Server, path: string) =>
-    state.set(path, TASK).then(() => state.delete(path))
-  expect([await use(node, 'notes/1'), await use(node, 'notes/2')]).toEqual([1, 1])
-  expect(logged).toEqual([expect.stringContaining(`filters['notes/*'].${hook} ${words}`)])
-  await expect(use(strict.node, 'notes/1')).rejects.toMatchObject(refusal('FILTER_REFUSED'))
-  expect(await strict.node.state.keys('notes/*')).toHaveLength(hook === 'delete' ? 1 : 0)
+])('a %s filter that %s refuses the request', async (hook, _words, run) => {
+  const { state } = await filledNode({ filters: { 'notes/*': { [hook]: run } } })
+  const using = state.set('notes/1', TASK).then(() => state.delete('notes/1'))
+  await expect(using).rejects.toMatchObject(refusal('FILTER_REFUSED'))
+  expect(await state.keys('notes/*')).toHaveLength(hook === 'delete' ? 1 : 0)
 })
 
-test('filters that only check, or return the data, pass under strict', async () => {
+test('filters that only check, or return the data, pass', async () => {
   for (const write of [() => undefined, (_: string, data: unknown) => data]) {
-    const { node } = await nodeWithLog({
-      strict: true,
+    const node = await filledNode({
       filters: { [GLOB]: { write, delete: () => true } },
     })
     await node.state.text.set(PATH, '{ "b": -0, "1": 1e999, "__proto__": [1.0, null] }')
@@ -392,37 +308,31 @@ test.each([
   { filters: Promise.resolve({}) },
   { filters: { [GLOB]: Promise.resolve({}) } },
   { unique: new Map([[GLOB, ['kind']]]) },
-])('a node reports that it ignores %o', async (options: object) => {
-  const warn = vi.fn()
-  await runningNode({ ...options, logger: { info() {}, error() {}, warn } })
-  expect(warn).toHaveBeenCalledWith({}, expect.stringContaining('is ignored'))
-  await expect(runningNode({ ...options, strict: true })).rejects.toMatchObject(
-    refusal('CALL_DOUBTFUL'),
-  )
+])('a node refuses %o, which it would ignore', async (options: object) => {
+  await expect(runningNode(options)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
 })
 
 test.each([Promise.resolve({}), { token: 'secret' }, 'secret\n', 'Bearer secret'])(
   "a client says that it can't send the token %j",
   async (given) => {
     const [{ url }, warnings, token] = [await runningNode(), consoleWarnings(), given as string]
-    expect(() => connected(url, { token, strict: true })).toThrow("the token can't be sent")
-    connected(url, { token })
+    expect(() => connected(url, { token })).toThrow("the token can't be sent")
     connected(url, { token: () => token })
-    await expect.poll(() => warnings.filter((each) => each.includes('the token'))).toHaveLength(2)
+    await expect.poll(() => warnings.filter((each) => each.includes('the token'))).toHaveLength(1)
     expect(warnings.join()).not.toContain('secret')
   },
 )
 
-test('strict refuses a dismissal that does not select what it names', async () => {
-  const { sync } = connected((await runningNode()).url, { offline: true, strict: true })
+test('a dismissal that does not select what it names is refused', async () => {
+  const { sync } = connected((await runningNode()).url, { offline: true })
   for (const given of [['conflicts'], [PATH, 'conflict'], [{ only: 'files' }], [null]])
-    await expect(sync.dismiss(...(given as []))).rejects.toMatchObject(refusal('CALL_DOUBTFUL'))
+    await expect(sync.dismiss(...(given as []))).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   await sync.dismiss('files', 'refused')
   await sync.dismiss()
 })
 
 test('arguments that change after the call do not change a write', async () => {
-  const { node } = await nodeWithLog()
+  const node = await filledNode()
   for (const api of [node.state, connected(node.url), connected(node.url, { offline: true })]) {
     const where = { status: { in: ['done'] } }
     const writes = [{ op: 'delete', path: GLOB, where } as const]
@@ -453,16 +363,11 @@ test('close() delivers or counts a write that was not awaited', async () => {
   expect(await node.state.get(PATH)).not.toBeNull()
 })
 
-test.each([false, true])('listen() reports an argument, with strict %s', async (strict) => {
-  const warn = vi.fn()
-  const logger = { info() {}, error() {}, warn }
-  const node = await createServer({ memory: true, port: 0, strict, logger })
+test('listen() refuses an argument', async () => {
+  const node = await createServer({ memory: true, port: 0 })
   onTestFinished(() => node.close())
   // @ts-expect-error -- only JavaScript allows this call
-  const listening = node.listen(3000)
-  if (strict) return expect(listening).rejects.toMatchObject({ code: 'SKERRY_CALL_DOUBTFUL' })
-  await listening
-  expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('listen() ignores'))
+  await expect(node.listen(3000)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
 })
 
 test('overlapping calls of listen() start a feature once', async () => {
@@ -485,8 +390,6 @@ describe('events and cluster', () => {
     'a misspelt id in a URL': post('cluster/drain?ID=gone'),
     'a member under any name': post('cluster/reset', { who: 'other' }),
     'a misspelt id of a decommission': post('events/decommission?node=other'),
-  }
-  const doubtful: typeof refused = {
     'an Error': put(Object.assign(new Error('secret'), { code: 1 })),
     'a Map': put(new Map()),
     'a promise': put(Promise.resolve()),
@@ -494,18 +397,19 @@ describe('events and cluster', () => {
     'an invalid Date': put(new Date(NaN)),
     'a field beside an object': post('events/batch', [{ ...record, event: {} }]),
     'an unknown option of a scan': (node) => node.events.scan({ since: 1 } as never).next(),
+    'an unknown parameter of a scan': (node) => send(node, 'GET _skerry/events?since=1'),
     'options before a handler': async (node) => node.events.consume('a', {} as never).close(),
     'an unknown field of a request': post('cluster/reset', { reason: 'secret' }),
   }
 
-  async function member(strict: boolean) {
-    const opened = await nodeWithLog({ id: 'own', events: { replicationFactor: 1 }, strict })
-    await opened.node.joined()
-    return opened
+  async function member() {
+    const node = await filledNode({ id: 'own', events: { replicationFactor: 1 } })
+    await node.joined()
+    return node
   }
 
-  test('refuse certain mistakes, and honour an id in the URL or the body', async () => {
-    const { node } = await member(false)
+  test('refuse mistakes, and honour an id in the URL or the body', async () => {
+    const node = await member()
     const port = Number(new URL(node.url).port)
     await node.cluster.join({ id: 'other', address: '127.0.0.1', port, path: '/healthz' })
     for (const [name, call] of Object.entries(refused))
@@ -520,33 +424,15 @@ describe('events and cluster', () => {
     expect((await node.events.scan().next()).done).toBe(true)
   })
 
-  test('store a text with its key, although the sender keeps another field beside them', async () => {
-    const { node, logged } = await member(false)
-    const row = () => ({ key: generateKey(), event: 'a line of a log', offset: 7 })
-    await node.events.putMany([row()])
-    await post('events/batch', [row()])(node)
-    const stored: unknown[] = []
-    for await (const { event } of node.events.scan()) stored.push(event)
-    expect(stored).toEqual(['a line of a log', 'a line of a log'])
-    expect(logged).toContainEqual(expect.stringContaining('stores only'))
-  })
-
-  test('warn once of doubtful calls, and refuse them under strict', async () => {
-    const [{ node, logged }, strict] = [await member(false), await member(true)]
-    for (const [name, call] of Object.entries(doubtful)) {
-      logged.length = 0
-      await call(node)
-      await call(node)
-      expect(logged, name).toEqual([expect.not.stringContaining('secret')])
-      await expect(call(strict.node), name).rejects.toThrow("'strict'")
-    }
-    await expect(send(strict.node, 'GET _skerry/events?since=1')).rejects.toThrow("'strict'")
-    expect((await strict.node.events.scan().next()).done).toBe(true)
-    await put({ at: new Date(MS), missing: undefined })(strict.node)
+  test('store a valid Date, and leave out an undefined field', async () => {
+    const node = await member()
+    await put({ at: new Date(MS), missing: undefined })(node)
+    const { value } = await node.events.scan().next()
+    expect(value!.event).toEqual({ value: { at: '2026-01-01T00:00:00.000Z' } })
   })
 
   test('a number has the owner of its digits', async () => {
-    const { cluster, url } = (await member(false)).node
+    const { cluster, url } = await member()
     const port = Number(new URL(url).port)
     await cluster.join({ id: 'other', address: '127.0.0.1', port, path: '/healthz' })
     const owners = Array.from({ length: 50 }, (_, key) => cluster.getKeyNode(key))

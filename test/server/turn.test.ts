@@ -55,7 +55,7 @@ test('writes of one client to one path, or to one glob, share a group and take e
   store.watch(({ changes }) => groups.push(changes.map(({ entry }) => entry.data!)))
   const write = (op: string, path: string, n: number): Promise<string> => {
     const request = parseRequest(`{"id":${n},"op":"${op}","path":"${path}","data":${n}}`)
-    return perform(request, { ...CALLER, state: state.text, store, doubt() {} })
+    return perform(request, { ...CALLER, state: state.text, store })
   }
   await Promise.all([
     ...[1, 2, 3].map((n) => write('set', 'box/1', n)),

@@ -23,7 +23,7 @@ const filters: ServerOptions['filters'] = {
 async function open() {
   const { logger, lines } = logbook()
   const clock = new SkippingClock()
-  const { state } = await runningNode({ strict: true, filters, logger }, clock.env)
+  const { state } = await runningNode({ filters, logger }, clock.env)
   /** Stores `first`, patches it by `newer`, and then delivers a write from between the two. */
   async function merge(
     path: string,

@@ -9,7 +9,6 @@ import type { KeptTarget } from './storage/schema.ts'
 import type { Requester } from './node-requests.ts'
 import type { Migrations } from '../../core/migration.ts'
 import type { Translator } from '../../core/merge/migration/translation.ts'
-import type { Mistake } from '../../core/strictness.ts'
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineHost extends Requester {
@@ -32,12 +31,9 @@ export interface OfflineHost extends Requester {
   readonly usesTokens: boolean
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
-  readonly strict: boolean
   readonly status: SyncStatus
   /** Logs each message once. */
   readonly warn: (message: string) => void
-  /** Refuses a mistaken call, or warns of it. */
-  readonly report: (mistake: Mistake | undefined) => void
   /** The open watches, by path, glob or query. */
   readonly watches: ReadonlyMap<string, SharedWatch>
   subscribe(shared: SharedWatch): void

@@ -7,7 +7,6 @@ import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { scanData, scanJson } from '../../core/json-scan.ts'
 import { memberAsked } from '../../core/mistakes/member.ts'
-import type { Doubt } from '../../core/strictness.ts'
 import { NDJSON, type Operation } from '../../server/operation.ts'
 import { act, look } from './operations.ts'
 import type { LiveStream, Streams } from './streams.ts'
@@ -51,12 +50,7 @@ export const operations: Record<string, Operation> = {
 }
 
 /** Serves the routes of `docs/reference/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
-export function clusterRoutes(
-  membership: Membership,
-  streams: Streams,
-  keepsEvents: boolean,
-  doubt: Doubt,
-) {
+export function clusterRoutes(membership: Membership, streams: Streams, keepsEvents: boolean) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
     app.addContentTypeParser(
@@ -65,7 +59,7 @@ export function clusterRoutes(
       async (request: FastifyRequest, body: string) =>
         parseBody(body, mayExceedLimits(request, body)),
     )
-    memberRoutes(app, membership, keepsEvents, doubt)
+    memberRoutes(app, membership, keepsEvents)
     readRoutes(app, membership)
     keyRoutes(app, membership)
     app.get('/_skerry/cluster/events', async (_request, reply) => {
@@ -89,18 +83,11 @@ function parseBody(body: string, isUnlimited: boolean): unknown {
   return JSON.parse(body)
 }
 
-function memberRoutes(
-  app: FastifyInstance,
-  membership: Membership,
-  keepsEvents: boolean,
-  doubt: Doubt,
-): void {
+function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents: boolean): void {
   const idIn = ({ body, query }: FastifyRequest): string => {
     const ownId = membership.uncheckedCluster.options.id
-    const isMember = (id: string) =>
-      membership.uncheckedCluster.status().members.some((each) => each.id === id)
     const sources = [fieldsOf(body ?? {}), query as Query]
-    return textOf(memberAsked(sources, { ownId, isMember, doubt }), 'id')
+    return textOf(memberAsked(sources, ownId), 'id')
   }
   app.post<{ Body: unknown }>('/_skerry/cluster/join', async (request): Promise<Member> => {
     const { body } = request

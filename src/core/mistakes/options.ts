@@ -1,5 +1,4 @@
 import { excerpt } from '../errors/excerpt.ts'
-import type { Doubt } from '../strictness.ts'
 import { optionsMistake } from './arguments.ts'
 
 export const FOLLOW_OPTIONS = ['after', 'saveCursor', 'once', 'signal']
@@ -12,20 +11,23 @@ export function othersIn(options: object, known: readonly string[]): string[] {
   return others
 }
 
-export function ignoredOption(name: string, call: string, known: readonly string[]): string {
-  return `'${excerpt(name)}' is ignored; a ${call} takes ${known.join(', ')}`
+export function describeUnknownOption(
+  name: string,
+  call: string,
+  known: readonly string[],
+): string {
+  return `'${excerpt(name)}' is unknown; a ${call} takes ${known.join(', ')}`
 }
 
-/** Passes each option that a call ignores to `doubt`, and returns the messages. */
-export function checkOptions(
+/** Finds options that a call would ignore. */
+export function unknownOptionMistake(
   call: string,
   options: object | undefined,
   known: readonly string[],
-  doubt: Doubt,
-): string[] {
-  const messages = othersIn(options ?? {}, known).map((name) => ignoredOption(name, call, known))
-  const mistake = optionsMistake(options)
-  if (mistake) messages.push(mistake.message)
-  for (const message of messages) doubt(message)
-  return messages
+): string | undefined {
+  const [other] = othersIn(options ?? {}, known)
+  return (
+    optionsMistake(options) ??
+    (other === undefined ? undefined : describeUnknownOption(other, call, known))
+  )
 }

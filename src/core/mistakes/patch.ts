@@ -1,7 +1,9 @@
 import { excerpt } from '../errors/excerpt.ts'
 import { jsonKind } from '../json.ts'
-import type { Mistake } from '../strictness.ts'
 import { isObject, isRecord } from '../value.ts'
+
+const NOT_AN_OBJECT =
+  "a patch must be an object with the changed fields, without JSON.stringify; use set to replace the entry, or form: 'json-patch' for a JSON Patch"
 
 const INDEX = /^\d+$/
 
@@ -18,25 +20,19 @@ export function isSuspectPatch(patch: string): boolean {
 }
 
 /**
- * Finds the most serious mistake of a patch.
+ * Finds the first mistake of a patch.
  * @param stored the entry's data; undefined if it is unknown, or hidden from the caller
  * @param form `merge` patches arrays by index, and has an error of its own for a patch that is no object
- * @param mayHaveMore true if a read filter could hide fields of `stored`
  */
 export function patchMistake(
   patch: unknown,
   stored: unknown,
   form: 'merge' | 'merge-patch' = 'merge-patch',
-  mayHaveMore = false,
-): Mistake | undefined {
-  if (!isRecord(patch))
-    return form === 'merge' ? undefined : replacement(patch, stored, mayHaveMore)
-  let found: Mistake | undefined
+): string | undefined {
+  if (!isRecord(patch)) return form === 'merge' ? undefined : NOT_AN_OBJECT
+  let found: string | undefined
   const visit = (changes: Record<string, unknown>, value: unknown): void => {
-    if (form !== 'merge' && Array.isArray(value)) {
-      const mistake = indexMistake(changes, value)
-      if (!found || mistake?.isCertain) found = mistake
-    }
+    if (form !== 'merge' && Array.isArray(value)) found ??= indexMistake(changes)
     for (const [name, change] of Object.entries(changes)) {
       const inner = fieldAt(value, name)
       // A field that an earlier mistake has left must be removable.
@@ -48,57 +44,19 @@ export function patchMistake(
   return found
 }
 
-function replacement(patch: unknown, stored: unknown, mayHaveMore: boolean): Mistake {
-  const isOperations = Array.isArray(patch) && patch.every(isOperation)
-  const isNeverMeant = Array.isArray(patch) ? isOperations : typeof patch !== 'boolean'
-  // A text or a list of operations describes changes, and those would be lost even with an empty entry.
-  const hasNoChanges = typeof patch === 'number' || (Array.isArray(patch) && patch.length === 0)
-  const isEmpty = isRecord(stored) && Object.keys(stored).length === 0 && !mayHaveMore
-  const remedy = isOperations
-    ? "pass the changed fields as an object; a JSON Patch needs REST, the command, or form: 'json-patch' in server.state"
-    : 'pass the changed fields as an object, without JSON.stringify, or use set'
-  return {
-    message: `a patch that is not an object replaces the whole entry; ${remedy}`,
-    isCertain: isNeverMeant && isRecord(stored) && !(hasNoChanges && isEmpty),
-  }
+function indexMistake(changes: object): string | undefined {
+  return Object.keys(changes).some((name) => INDEX.test(name))
+    ? 'a patch with indexes as keys replaces the whole array by an object; send the whole array, ' +
+        'or keep the items of a checklist in an object by id: { items: { oil: { done: true } } }'
+    : undefined
 }
 
-function isOperation(item: unknown): boolean {
-  return typeof fieldAt(item, 'op') === 'string' && typeof fieldAt(item, 'path') === 'string'
-}
-
-function indexMistake(changes: object, array: readonly unknown[]): Mistake | undefined {
-  const fields = Object.entries(changes)
-  if (!fields.some(([name]) => INDEX.test(name))) return undefined
-  return {
-    message:
-      'a patch with indexes as keys replaces the whole array by an object; send the whole array, ' +
-      'or keep the items of a checklist in an object by id: { items: { oil: { done: true } } }',
-    isCertain:
-      fields.every(([name, change]) => isRecord(change) && isRecord(fieldAt(array, name))) &&
-      losesField({ ...array }, changes),
-  }
-}
-
-function keyMistake(name: string, stored: unknown): Mistake | undefined {
+function keyMistake(name: string, stored: unknown): string | undefined {
   if (OPERATOR.test(name)) {
-    return {
-      message: `a patch stores '${name}' as a field; pass the fields directly, remove one with null, and increment with add`,
-    }
+    return `a patch stores '${name}' as a field; pass the fields directly, remove one with null, and increment with add`
   }
   if (!name.includes('.') || name.split('.').reduce(fieldAt, stored) === undefined) return undefined
-  return {
-    message: `the key '${excerpt(name)}' of a patch does not reach the nested field; nest the objects, as in { a: { b: 1 } }`,
-  }
-}
-
-/** True if `before` has a field, at any depth, that a deep merge would keep but `after` lacks. */
-export function losesField(before: unknown, after: unknown): boolean {
-  if (!isRecord(before)) return false
-  return Object.entries(before).some(([name, value]) => {
-    const kept = fieldAt(after, name)
-    return kept === undefined || (isRecord(kept) && losesField(value, kept))
-  })
+  return `the key '${excerpt(name)}' of a patch does not reach the nested field; nest the objects, as in { a: { b: 1 } }`
 }
 
 function fieldAt(value: unknown, name: string): unknown {

@@ -2,7 +2,7 @@ import type { LiveRequest } from './requests.ts'
 
 /** One meaning of a `ping`. `ping.ts` and `reports.ts` describe each. A report is still JSON text. */
 export type Ping =
-  | { readonly kind: 'alive' | 'strict' | 'pieces' }
+  | { readonly kind: 'alive' | 'pieces' }
   | { readonly kind: 'time'; readonly wantsNotices: boolean }
   | { readonly kind: 'device' | 'refusals'; readonly report: string }
 
@@ -10,7 +10,7 @@ export type Ping =
 export function meaningsOf({ path, data, version }: LiveRequest): Ping[] {
   if (path === 'device') return [{ kind: 'device', report: data }]
   const refusals: Ping[] = data === '' ? [] : [{ kind: 'refusals', report: data }]
-  if (path === 'strict' || path === 'pieces') return [{ kind: path }, ...refusals]
+  if (path === 'pieces') return [{ kind: path }, ...refusals]
   if (path === 'time') return [{ kind: 'time', wantsNotices: version === 'steps' }, ...refusals]
   return [{ kind: 'alive' }, ...refusals]
 }

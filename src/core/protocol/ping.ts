@@ -4,7 +4,7 @@
 /** Asks for an answer, to learn that the connection works. It also shows the node that the client is reading. */
 export const ALIVE_REQUEST = '"op":"ping"'
 
-/** Has the node refuse the later requests that it would warn of. Send it before any other request. */
+/** Has a node of 0.8.0 refuse mistaken calls, as later nodes always do. Send it before any other request. */
 export const STRICT_REQUEST = '"op":"ping","path":"strict"'
 
 /** Has the node cut its long messages into pieces from now on. */

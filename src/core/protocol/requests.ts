@@ -130,11 +130,9 @@ export function appliedRequest(path: string, report: object): string {
 /**
  * The answer to a request that has succeeded.
  * @param result JSON text
- * @param warnings the mistakes that the node suspects in the request
  */
-export function resultAnswer(result: string, warnings?: Iterable<string>): string {
-  const warned = warnings ? `,"warnings":${JSON.stringify([...warnings])}` : ''
-  return `{"result":${result}${warned}}`
+export function resultAnswer(result: string): string {
+  return `{"result":${result}}`
 }
 
 /** Why a request or one delivered write has failed. */

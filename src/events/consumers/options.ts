@@ -1,6 +1,6 @@
 import type { Worker } from '../../cluster/work/worker.ts'
 import { skerryError } from '../../core/errors.ts'
-import type { Doubt } from '../../core/strictness.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import type { StoredEvent } from '../reading/reader.ts'
 
 export interface ConsumedEvent extends StoredEvent {
@@ -53,35 +53,25 @@ export const BATCH_SIZE = 500
 export const MAX_BATCH_SIZE = 10_000
 
 /**
- * Checks the options for sharing and dead letters, and returns them without an unusable `worker` or `deadLetter`.
- * @throws SKERRY_OPTION_INVALID
+ * Checks the options for sharing and dead letters.
+ * @throws SKERRY_CALL_MISTAKEN, SKERRY_OPTION_INVALID
  */
-export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt): T {
-  const { by, maxAttempts } = options
-  const worker =
-    typeof options.worker?.countUnattendedKeys === 'function' ? options.worker : undefined
-  const deadLetter = typeof options.deadLetter === 'function' ? options.deadLetter : undefined
-  const keepDeadLetters = options.keepDeadLetters === true
-  if (options.keepDeadLetters && !keepDeadLetters) doubt("'keepDeadLetters' is ignored; give true")
-  if (worker !== options.worker)
-    doubt("'worker' is ignored, so this node handles all events; give cluster.worker(id)")
-  if (deadLetter !== options.deadLetter)
-    doubt("'deadLetter' is ignored, so an event is retried forever; give a function")
+export function checkDelivery(options: ConsumeOptions): void {
+  const { by, maxAttempts, worker, deadLetter, keepDeadLetters } = options
+  if (keepDeadLetters && keepDeadLetters !== true)
+    refuseMistake("'keepDeadLetters' must be true or false")
+  if (worker !== undefined && typeof worker?.countUnattendedKeys !== 'function')
+    refuseMistake("'worker' is no worker; give cluster.worker(id)")
+  if (deadLetter !== undefined && typeof deadLetter !== 'function')
+    refuseMistake("'deadLetter' can't be called; give a function")
   if (by !== undefined) {
-    if (!worker) doubt("'by' is ignored without 'worker', so this node handles all events")
-    else if (typeof by !== 'string' || by === '')
+    if (!worker) refuseMistake("'by' needs 'worker', or this node would handle all events")
+    if (typeof by !== 'string' || by === '')
       throw skerryError('OPTION_INVALID', 'by', by, 'give the name of a field of the events')
   }
-  if (maxAttempts !== undefined) {
-    if (!deadLetter && !keepDeadLetters)
-      doubt("'maxAttempts' is ignored without 'deadLetter', so an event is retried forever")
-    else if (!Number.isInteger(maxAttempts) || maxAttempts < 1)
-      throw skerryError(
-        'OPTION_INVALID',
-        'maxAttempts',
-        maxAttempts,
-        'give a whole number from 1 on',
-      )
-  }
-  return { ...options, worker, deadLetter, keepDeadLetters }
+  if (maxAttempts === undefined) return
+  if (!deadLetter && !keepDeadLetters)
+    refuseMistake("'maxAttempts' needs 'deadLetter', or an event would be retried forever")
+  if (!Number.isInteger(maxAttempts) || maxAttempts < 1)
+    throw skerryError('OPTION_INVALID', 'maxAttempts', maxAttempts, 'give a whole number from 1 on')
 }

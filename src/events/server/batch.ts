@@ -35,7 +35,7 @@ export function batchRoute(app: FastifyInstance, options: BatchOptions): void {
         throw skerryError('EVENTS_LEVEL_INVALID', level)
       }
       const generateKey = keyGeneratorFor(request, options.generateKey, warn)
-      const events = readBatch(request.body ?? '', generateKey, coordinator.doubt)
+      const events = readBatch(request.body ?? '', generateKey)
       const results = await putInTurns(coordinator, events, level)
       const keys = events.map(({ key }) => key)
       const failed = events.flatMap(({ line }, index) => {

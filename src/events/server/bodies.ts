@@ -1,7 +1,7 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertJson, jsonKind, oneLine, partsIn } from '../../core/json.ts'
-import { batchItemMistake } from '../../core/mistakes/events.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
+import { BATCH_ITEM_MISTAKE } from '../../core/mistakes/events.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import type { KeyGenerator } from '../log/key.ts'
 import type { Replica } from '../peers/transport.ts'
 import { assertBatchLength, BATCH_EVENTS_MAX } from '../put/batch.ts'
@@ -19,7 +19,7 @@ export function readEvent(text: string): string {
 }
 
 /** Reads a batch: a JSON array or NDJSON of `{"event":…}`, each with an optional `"key"`. */
-export function readBatch(body: string, generateKey: KeyGenerator, doubt: Doubt): BatchEvent[] {
+export function readBatch(body: string, generateKey: KeyGenerator): BatchEvent[] {
   const isArray = jsonKind(body) === 'array'
   if (isArray) assertJson(body)
   const items: Item[] = []
@@ -36,7 +36,7 @@ export function readBatch(body: string, generateKey: KeyGenerator, doubt: Doubt)
   for (const [index, { text, line }] of items.entries()) {
     try {
       if (!isArray) assertJson(text)
-      events.push({ line, ...readItem(text, generateKey, doubt) })
+      events.push({ line, ...readItem(text, generateKey) })
     } catch (error) {
       const place = isArray ? `index ${index}` : `line ${line}`
       throw skerryErrorFrom(error, 'EVENTS_BATCH_INVALID', place, messageOf(error))
@@ -67,7 +67,7 @@ function* linesOf(body: string): Iterable<Item> {
   }
 }
 
-function readItem(json: string, generateKey: KeyGenerator, doubt: Doubt): Replica {
+function readItem(json: string, generateKey: KeyGenerator): Replica {
   if (jsonKind(json) !== 'object') throw skerryError('JSON_INVALID', 'an object is expected')
   let event: string | undefined
   let key = 'null'
@@ -79,7 +79,7 @@ function readItem(json: string, generateKey: KeyGenerator, doubt: Doubt): Replic
   }
   if (event === undefined) throw new Error('it has no "event"')
   if (key !== 'null' && jsonKind(key) !== 'string') throw new Error('its "key" is no text')
-  if (hasOthers) report(batchItemMistake(jsonKind(event) === 'string', key !== 'null'), doubt)
+  if (hasOthers) refuseMistake(BATCH_ITEM_MISTAKE)
   return {
     key: (JSON.parse(key) as string | null) ?? generateKey(),
     text: oneLine(event),

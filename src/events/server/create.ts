@@ -1,7 +1,5 @@
 import { hostname } from 'node:os'
 import { skerryError } from '../../core/errors.ts'
-import { warningOnce } from '../../core/strictness.ts'
-import { warnProcess } from '../../server/log.ts'
 import { Coordinator } from '../coordinator.ts'
 import { createKeyGenerator } from '../log/key.ts'
 import { openEventLog as openLog, type EventLog, type EventLogOptions } from '../log/log.ts'
@@ -32,7 +30,7 @@ export function createCoordinator(
     const why = 'give an object with put(), such as the log of openEventLog()'
     throw skerryError('OPTION_INVALID', 'localStorage', typeof localStorage, why)
   }
-  return new Coordinator(localStorage, { env: machineEnv, ...options }, warningOnce(warnProcess))
+  return new Coordinator(localStorage, { env: machineEnv, ...options })
 }
 
 /** Opens an event log in a storage engine. By default it uses the machine's clock. */

@@ -37,7 +37,7 @@ export async function eventsFeature(
   const urlConsumers = resolveUrlConsumers(options.consumers, env, logger)
   const database = new DatabaseLinks(env, store.nodeId)
   const events = await openEventNode({
-    ...{ ...calls, env, logger, database, id: store.nodeId, doubt: context.doubt },
+    ...{ ...calls, env, logger, database, id: store.nodeId },
     options: resolveServerEvents(given, env),
     directory: options.data,
     isRegistryElsewhere: options.cluster?.registry !== undefined,

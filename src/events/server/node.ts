@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import type { FastifyInstance } from 'fastify'
 import type { Env } from '../../core/env.ts'
 import { PRIVATE_DIRECTORY } from '../../core/mode.ts'
-import type { Doubt } from '../../core/strictness.ts'
 import { Coordinator } from '../coordinator.ts'
 import { eventLine, exportEvents } from '../reading/export.ts'
 import { HttpTransport, REQUEST_TIMEOUT_MS } from '../http/transport.ts'
@@ -35,7 +34,6 @@ import { machineThreadId } from './thread-id.ts'
 export interface EventNodeParts {
   readonly env: Env
   readonly logger: Logger
-  readonly doubt?: Doubt
   readonly database?: LinkedDatabase
   readonly id: string
   readonly options: ResolvedServerEvents
@@ -238,7 +236,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
       }),
       ...{ env, id, transport, engine: hints },
     }
-    const coordinator: Coordinator = new Coordinator(log, given, parts.doubt, parts.database)
+    const coordinator: Coordinator = new Coordinator(log, given, parts.database)
     return new EventNode(parts, { engine, hints, log, transport, coordinator })
   } catch (error) {
     for (const opened of toClose.toReversed()) await opened.close()

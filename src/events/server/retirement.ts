@@ -82,9 +82,7 @@ export class Retirement {
   }
 
   #memberIn(query: Record<string, unknown>, body: unknown): string {
-    const { id: ownId, coordinator } = this.#parts
-    const isMember = (id: string) => this.#parts.urlOf(id) !== undefined
-    const id = memberAsked([query, fieldsOf(body)], { ownId, isMember, doubt: coordinator.doubt })
+    const id = memberAsked([query, fieldsOf(body)], this.#parts.id)
     if (typeof id === 'string') return id
     throw skerryError('REQUEST_INVALID', "'id' must be a text")
   }

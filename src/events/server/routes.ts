@@ -3,8 +3,9 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { MEMBERS_HEADER } from '../../core/headers.ts'
 import { scanData } from '../../core/json-scan.ts'
-import { checkOptions } from '../../core/mistakes/options.ts'
-import { warningOnce } from '../../core/strictness.ts'
+import { unknownOptionMistake } from '../../core/mistakes/options.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import { warningOnce } from '../../core/warning-once.ts'
 import { warnProcess } from '../../server/log.ts'
 import { NARROWINGS } from '../../core/mistakes/narrowing.ts'
 import { isCommitLevel } from '../placement/commit.ts'
@@ -104,7 +105,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   app.get<{ Querystring: Query }>('/', async (request, reply) => {
     const { from, to, subject } = request.query
     const narrowings = Object.entries(request.query).filter(([name]) => NARROWINGS.includes(name))
-    checkOptions('scan', Object.fromEntries(narrowings), SCAN_OPTIONS, coordinator.doubt)
+    refuseMistake(unknownOptionMistake('scan', Object.fromEntries(narrowings), SCAN_OPTIONS))
     const maxUnreachable = unreachableOf(request.query['maxUnreachable'])
     const lines = scanLines(coordinator, { from, to, subject, maxUnreachable })
     if (!coordinator.arePeersConfirmed) void reply.header(MEMBERS_HEADER, 'unconfirmed')

@@ -1,4 +1,5 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { type Removed, removedError } from '../../core/removed.ts'
 import { assertKey } from '../../core/path.ts'
 import { isRecord } from '../../core/value.ts'
 
@@ -42,6 +43,17 @@ export const toggle: Kind<boolean, boolean> = {
   ...value('true or false', (given) => typeof given === 'boolean'),
   schema: { type: 'boolean' },
   parse: (given) => (given === 'true' || given === 'false' ? given === 'true' : given),
+}
+
+/** Defines a toggle that can't be turned off. `false` fails with the upgrade step of `removed`. */
+export function alwaysOn(removed: Removed): Kind<boolean, boolean> {
+  return {
+    ...toggle,
+    read(name, given) {
+      if (given === false) throw removedError(removed, `${name}: false`)
+      return toggle.read(name, given)
+    },
+  }
 }
 
 export function whole(

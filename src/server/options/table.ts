@@ -16,7 +16,18 @@ import { access, https, limits } from './access.ts'
 import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
 import { ages } from './evict.ts'
 import { key } from './keys.ts'
-import { byPath, directory, list, oneOf, pattern, text, toggle, value, whole } from './kinds.ts'
+import {
+  alwaysOn,
+  byPath,
+  directory,
+  list,
+  oneOf,
+  pattern,
+  text,
+  toggle,
+  value,
+  whole,
+} from './kinds.ts'
 import { group } from './option.ts'
 
 const basics = group('General', {
@@ -211,9 +222,9 @@ const data = group('Data', {
     unset: 'after a restore',
   },
   strict: {
-    kind: toggle,
-    text: 'Refuse [calls that are probably mistakes](reference/mistakes.md), instead of logging a warning.',
-    default: false,
+    kind: alwaysOn('strict: false'),
+    text: 'Has no effect, since [mistaken calls](reference/mistakes.md) are always refused.',
+    default: true,
   },
   static: {
     kind: toggle,

@@ -7,8 +7,7 @@ import { lastSegment } from '../../core/path.ts'
 import { MAX_BATCH_WRITES } from '../../core/protocol/requests.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import { invalidRange } from '../../core/query/words.ts'
-import type { Doubt } from '../../core/strictness.ts'
-import { CHECKS_PATCH, DOUBT } from '../../state/writes/checks.ts'
+import { CHECKS_PATCH } from '../../state/writes/checks.ts'
 import { ofItem } from '../../state/writes/batch.ts'
 import { assertNoSearch } from '../../core/mistakes/narrowing.ts'
 import type { State } from '../../state/state.ts'
@@ -42,7 +41,7 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
     const requests = allowedBatch(body, request.principal, assertMayTry).map((write) =>
-      withPreferences(write, request.headers, state.parts.doubt),
+      withPreferences(write, request.headers),
     )
     if (requests.some(isGlobDelete)) assertNoSearch(targetQuery(request.raw.url!).keys())
     const options = commitAskedBy(request)
@@ -58,12 +57,11 @@ export function batchRoute(app: FastifyInstance, state: State): void {
 
 /**
  * Applies the header `Prefer` to a write: `skip-unchanged` to a set, `check-patch` to a merge patch, and
- * `allow-unknown-fields` to a delete. Patches and deletes get the handler of their doubts.
+ * `allow-unknown-fields` to a delete.
  */
 export function withPreferences(
   write: WriteRequest,
   { prefer = '' }: IncomingHttpHeaders,
-  doubt: Doubt,
 ): WriteRequest {
   if (write.op === 'set' && prefer.includes('skip-unchanged'))
     return Object.assign(write, { skipsUnchanged: true })
@@ -71,10 +69,10 @@ export function withPreferences(
     write.op === 'patch' &&
     ((write.form ?? 'merge') === 'merge' || prefer.includes('check-patch'))
   )
-    return Object.assign(write, { [DOUBT]: doubt, [CHECKS_PATCH]: true })
-  if (write.op !== 'delete' || !write.where) return write
-  const refusesUnknownFields = !prefer.includes('allow-unknown-fields')
-  return Object.assign(write, { [DOUBT]: doubt, refusesUnknownFields })
+    return Object.assign(write, { [CHECKS_PATCH]: true })
+  if (write.op === 'delete' && write.where && prefer.includes('allow-unknown-fields'))
+    return Object.assign(write, { allowsUnknownFields: true })
+  return write
 }
 
 /**

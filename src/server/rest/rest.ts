@@ -5,9 +5,9 @@ import { DELETED_HEADER } from '../../core/headers.ts'
 import { EVERYTHING, isGlob, isReserved, lastSegment, STATUS_PATH } from '../../core/path.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { HINTS_HEADER, SEARCH_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
-import { FOREIGN_OPTIONS, writeOptionMistake } from '../../core/mistakes/write-options.ts'
-import { readTimeMistake } from '../../core/query/milliseconds.ts'
-import { report } from '../../core/strictness.ts'
+import { describeWriteOption, FOREIGN_OPTIONS } from '../../core/mistakes/write-options.ts'
+import { timeMistake } from '../../core/query/milliseconds.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { turnEnd } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
@@ -94,7 +94,7 @@ async function list(
   const query = targetQuery(request.raw.url!)
   const range = allowedRange(request.principal, glob, rangeOf(glob, query))!
   const counted = countOf(query)
-  report(readTimeMistake(range), state.parts.doubt)
+  refuseMistake(timeMistake(range))
   if (range.search) void reply.header(SEARCH_HEADER, 'applied')
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
@@ -172,7 +172,7 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
   if (glob && condition?.ifMatch !== undefined) {
     throw skerryError('CONDITION_INVALID', 'a push creates a new entry; leave out If-Match')
   }
-  checkParameters(state, request)
+  checkParameters(request)
   const op = glob ? 'push' : 'set'
   const by = writerIn(request)
   // Avoid the spread where possible: it costs as much as checking the data. A push meets any If-None-Match.
@@ -182,11 +182,11 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
   return performed(state, request, asked).then((done) => written(state, reply, done))
 }
 
-/** Reports the write options of other databases in a URL. Other names pass, since apps may pass on their page's query. */
-function checkParameters(state: State, { raw }: FastifyRequest): void {
+/** Refuses the write options of other databases in a URL. Other names pass, since apps may pass on their page's query. */
+function checkParameters({ raw }: FastifyRequest): void {
   if (!raw.url!.includes('?')) return
-  const foreign = [...targetQuery(raw.url!)].filter(([name]) => FOREIGN_OPTIONS.has(name))
-  report(writeOptionMistake(Object.fromEntries(foreign), []), state.parts.doubt)
+  for (const name of targetQuery(raw.url!).keys())
+    if (FOREIGN_OPTIONS.has(name)) refuseMistake(describeWriteOption(name, []))
 }
 
 function performed(
@@ -223,8 +223,8 @@ async function patch(state: State, request: FastifyRequest, reply: FastifyReply)
     form,
     by: writerIn(request),
   }
-  checkParameters(state, request)
-  const checked = withPreferences(asked, request.headers, state.parts.doubt)
+  checkParameters(request)
+  const checked = withPreferences(asked, request.headers)
   return written(state, reply, await performed(state, request, checked))
 }
 
@@ -257,11 +257,7 @@ async function remove(
     throw skerryError('CONDITION_INVALID', 'a delete by glob takes no body; add ?where=done:true')
   }
   const asked = { ...conditionOf(request.headers), op: 'delete' as const, path, where, by }
-  const done = await performed(
-    state,
-    request,
-    withPreferences(asked, request.headers, state.parts.doubt),
-  )
+  const done = await performed(state, request, withPreferences(asked, request.headers))
   const { deleted } = done.result as { deleted: number }
   if (deleted === 0 && !isGlob(path) && (!done.isRepeat || done.isOutcomeKept)) {
     if (done.isRepeat) void reply.header(REPLAYED_HEADER, 'true')

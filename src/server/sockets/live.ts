@@ -44,8 +44,8 @@ import type { DeviceSession } from '../devices/session.ts'
 import type { RoomChannel, JoinRoom } from './room-channel.ts'
 import { keptIn } from '../devices/replica.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
-import { readTimeMistake } from '../../core/query/milliseconds.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
+import { timeMistake } from '../../core/query/milliseconds.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, Ticker, whileReceiving } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
@@ -171,8 +171,6 @@ class LiveSocket {
   /** True once the client is known to date its writes by this node's time. */
   #isDevice = false
   #isClosed = false
-  /** True if the client has the option `strict`. */
-  #isStrict = false
   #inFlight = 0
   #costInTurn = 0
 
@@ -278,23 +276,17 @@ class LiveSocket {
       await turn()
       held.push(await this.#context.capacity.answers.take(this.#connection.caller, characters))
     }
-    let warnings: Set<string> | undefined
-    const doubt: Doubt = (message) => {
-      if (this.#isStrict) throw skerryError('CALL_DOUBTFUL', message)
-      this.#context.state.parts.doubt(message)
-      warnings = (warnings ?? new Set<string>()).add(message)
-    }
     try {
       if (request.op === 'list' || request.op === 'compare') await turn()
       if (this.#isClosed && held.length > 0) return
       const run = () => {
         // All writes wait alike here, and none waits again before it is in its write queue. So they keep their order.
         const counting = WRITES.has(request.op) ? this.#context.counted(this.#remote) : undefined
-        if (counting === undefined) return this.#resultOf(request, room, doubt)
-        return counting.then(() => this.#resultOf(request, room, doubt))
+        if (counting === undefined) return this.#resultOf(request, room)
+        return counting.then(() => this.#resultOf(request, room))
       }
       const result = await (request.op === 'deliver' ? this.#deliver(run) : run())
-      if (result !== undefined) this.#send(request.id, resultAnswer(result, warnings))
+      if (result !== undefined) this.#send(request.id, resultAnswer(result))
     } catch (error) {
       const failure = this.#redacted(failureOf(error, this.#context.options.bodyLimitBytes))
       if (!(failure instanceof CommitError)) {
@@ -322,11 +314,10 @@ class LiveSocket {
   #resultOf(
     request: LiveRequest,
     room: (characters: number) => Promise<void>,
-    doubt: Doubt,
   ): string | undefined | Promise<string> {
     const { op } = request
     if (op === 'ping') return this.#ping(request)
-    if (op === 'watch' || op === 'keep') return this.#watch(request, doubt)
+    if (op === 'watch' || op === 'keep') return this.#watch(request)
     if (op === 'unwatch') return this.#unwatch(request.id)
     if (op === 'presence') return this.#presence(request)
     if (op === 'recover') return this.#device.recover(request)
@@ -343,7 +334,6 @@ class LiveSocket {
       capacity,
       room,
       connection,
-      doubt,
       protect,
       onDelivered,
     })
@@ -372,9 +362,6 @@ class LiveSocket {
       switch (ping.kind) {
         case 'alive':
           break
-        case 'strict':
-          this.#isStrict = true
-          break
         case 'pieces':
           this.#outbox.cuts = true
           break
@@ -393,14 +380,14 @@ class LiveSocket {
   }
 
   /** Starts a subscription, replacing any with the same id. */
-  #watch({ id, op, path: target, version, names }: LiveRequest, doubt: Doubt): string {
+  #watch({ id, op, path: target, version, names }: LiveRequest): string {
     const path = detached(patternOf(target))
     const { principal } = this.#peer
     const range =
       op === 'keep'
         ? keptIn(target, principal)
         : allowedRange(principal, path, optionsIn(target, invalidRange))
-    if (op === 'watch') report(readTimeMistake(range), doubt)
+    if (op === 'watch') refuseMistake(timeMistake(range))
     // Skip a watch that is parsed after its socket has closed, since nothing would end it.
     if (this.#isClosed) return 'null'
     this.#prepareSubscription(id)

@@ -9,9 +9,9 @@ import type { LiveRequest } from '../../core/protocol/requests.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { exactJson, patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
-import { readTimeMistake } from '../../core/query/milliseconds.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
-import { CHECKS_PATCH, DOUBT } from '../../state/writes/checks.ts'
+import { timeMistake } from '../../core/query/milliseconds.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import { CHECKS_PATCH } from '../../state/writes/checks.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
 import {
   type ClientWrite,
@@ -41,7 +41,6 @@ export interface Performer {
   readonly principal: Principal
   readonly capacity: Capacity
   readonly connection: Connection
-  readonly doubt: Doubt
   /** Called with the writes of a delivery before they are applied. */
   readonly protect?: ((writes: readonly ClientWrite[]) => void) | undefined
   /** Awaited before a delivery is answered. */
@@ -106,10 +105,10 @@ async function write(
       REQUEST_FIELDS,
     )
   const by = writerIn(performer)
-  const { state, doubt } = performer
+  const { state } = performer
   const called = op === 'push' ? unmarked(path) : undefined
   const push = { op: 'push', path: called ?? path, data, by } as const
-  const asked = op === 'push' ? push : requestOf({ kind: op, path, data, by, doubt })
+  const asked = op === 'push' ? push : requestOf({ kind: op, path, data, by, checked: true })
   const options = commitOf(request, performer)
   try {
     const done = await (called ? state.call(push, options) : state.perform(asked, options))
@@ -124,7 +123,7 @@ async function list(target: string, performer: Performer): Promise<string> {
   const path = patternOf(target)
   const options = optionsIn(target, invalidRange)
   const range = allowedRange(performer.principal, path, options)
-  report(readTimeMistake(options), performer.doubt)
+  refuseMistake(timeMistake(options))
   const { state, capacity, connection, room } = performer
   const release = await capacity.lists.take(connection.caller, 1)
   try {
@@ -170,7 +169,7 @@ async function deliver(
   performer: Performer,
 ): Promise<string> {
   const { state, principal } = performer
-  const items = readDelivery(data, writerIn(performer), performer.doubt)
+  const items = readDelivery(data, writerIn(performer))
   if (items.flat().some(({ path }) => isGlob(path))) assertNoSearch(names)
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
@@ -195,7 +194,6 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
   const isChecked = request.names?.includes('checked') === true
   for (const each of requests)
     Object.assign(each, {
-      [DOUBT]: performer.doubt,
       [CHECKS_PATCH]: isChecked || !('form' in each),
     })
   if (requests.some(isGlobDelete)) assertNoSearch(request.names ?? [])

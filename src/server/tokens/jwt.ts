@@ -9,7 +9,7 @@ import {
 } from 'jose'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { warningOnce } from '../../core/strictness.ts'
+import { warningOnce } from '../../core/warning-once.ts'
 import type { Principal } from '../access/access.ts'
 import { type Logger, warnOperator } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'

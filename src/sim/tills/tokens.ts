@@ -143,7 +143,7 @@ class RotatingTokens {
     const client = new Client(
       'shop:8800',
       {
-        ...{ offline: 'till', strict: true, device: this.#isShared, token: () => state.token },
+        ...{ offline: 'till', device: this.#isShared, token: () => state.token },
         ...(key && { encryption: { key: () => key } }),
         WebSocket: network.WebSocket,
         storage: (name) => this.#databases.open(name, process),

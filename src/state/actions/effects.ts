@@ -2,12 +2,10 @@ import { type ActionCall, parentOf } from '../../core/action.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import type { Reads } from '../../core/reads.ts'
-import type { Doubt } from '../../core/strictness.ts'
 import { principalName, type Writer } from '../../store/entry-store.ts'
 import type { AnyAction } from '../rules/actions.ts'
 import { MAX_TRANSACTION_MS } from '../transactions/turns.ts'
 import { BatchError } from '../writes/batch.ts'
-import { DOUBT } from '../writes/checks.ts'
 import type { EffectWriter } from '../writes/guard.ts'
 import { returnedRequests } from '../writes/value-requests.ts'
 import { isGlobDelete, type WriteRequest } from '../writes/writing.ts'
@@ -33,7 +31,7 @@ export async function effectsOf(
   action: AnyAction,
   { path, data, by }: StoredCall,
   read: Reads,
-  { env, doubt }: { readonly env: Env; readonly doubt: Doubt },
+  { env }: { readonly env: Env },
 ): Promise<WriteRequest[]> {
   const call: ActionCall = {
     parent: parentOf(path),
@@ -44,12 +42,12 @@ export async function effectsOf(
   }
   try {
     const writes = await inTime(env, async () => action.run(read, JSON.parse(data), call))
-    const requests = returnedRequests(writes, doubt)
+    const requests = returnedRequests(writes)
     // An id of `*` in the arguments would delete all entries.
     if (requests.some(isGlobDelete))
       throw new Error('an action must name each entry that it deletes')
     const writer = by && effectWriter(by)
-    return requests.map((request) => ({ ...request, by: writer, [DOUBT]: doubt }))
+    return requests.map((request) => ({ ...request, by: writer }))
   } catch (error) {
     if (error instanceof SkerryError && error.code === 'SKERRY_ACTION_REFUSED') throw error
     throw new ActionFailure('', { cause: error })

@@ -1,9 +1,9 @@
 import type { Entry } from '../../core/entry.ts'
 import { listMistake } from '../../core/mistakes/arguments.ts'
 import { cursorWarning } from '../../core/mistakes/cursor.ts'
-import { checkOptions } from '../../core/mistakes/options.ts'
+import { unknownOptionMistake } from '../../core/mistakes/options.ts'
 import { cursorKeys } from '../../core/query/cursor.ts'
-import { readTimeMistake } from '../../core/query/milliseconds.ts'
+import { timeMistake } from '../../core/query/milliseconds.ts'
 import {
   type Count,
   type CountQuery,
@@ -12,7 +12,7 @@ import {
   withSource,
 } from '../../core/query/options.ts'
 import { withPlace } from '../../core/query/target.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { serializable, type StateEntry } from '../../core/value.ts'
 import { valueOf } from '../rules/filters.ts'
 import type { Queries } from './queries.ts'
@@ -32,11 +32,10 @@ export const READ_OPTIONS = {
 }
 
 interface Parts {
-  readonly doubt: Doubt
   readonly versions: { of(entry: Entry): string }
 }
 
-/** Reads entries as plain values, and reports the mistakes in the arguments. */
+/** Reads entries as plain values, and refuses the mistakes in the arguments. */
 export class ValueReads {
   readonly #queries: Queries
   readonly #parts: Parts
@@ -71,19 +70,20 @@ export class ValueReads {
     return hints.length > 0 ? { ...count, hints } : count
   }
 
-  /** Reports the mistakes in the arguments of a read, and returns the hints that its result lacks. */
+  /** Refuses the mistakes in the arguments of a read, and returns the hints that its result lacks. */
   #checkRead(
     read: keyof typeof READ_OPTIONS,
     glob: string,
-    options: Parameters<typeof readTimeMistake>[0],
+    options: Parameters<typeof timeMistake>[0],
   ): string[] {
-    const ofGlob = listMistake(glob)
-    report(ofGlob ?? readTimeMistake(options), this.#parts.doubt)
-    const hints = checkOptions(read, options, READ_OPTIONS[read], this.#parts.doubt)
-    return hints.concat(ofGlob?.message ?? [], this.checkCursor(options) ?? [])
+    refuseMistake(
+      listMistake(glob) ??
+        timeMistake(options) ??
+        unknownOptionMistake(read, options, READ_OPTIONS[read]),
+    )
+    return [this.checkCursor(options) ?? []].flat()
   }
 
-  /** Only warns, also under `strict`. */
   checkCursor(options: object | undefined): string | undefined {
     const warning = cursorWarning(options)
     if (warning) this.#warn?.(warning)

@@ -3,9 +3,9 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isSame } from '../../core/merge/merge.ts'
 import { refusalMistake, writeFilterMistake } from '../../core/mistakes/filters.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
-import type { Doubt } from '../../core/strictness.ts'
 import type { StateEntry } from '../../core/value.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { type Actions, ActionTable } from './actions.ts'
@@ -61,7 +61,6 @@ export interface RulesOptions {
   /** Called for each hook that throws. */
   readonly report: (failure: HookFailure) => void
   readonly actions?: Actions | undefined
-  readonly doubt?: Doubt
   readonly mergedUnchecked?: ((merge: UncheckedMerge) => void) | undefined
 }
 
@@ -72,7 +71,6 @@ export class Rules {
   readonly #static: boolean
   readonly #readOnly: readonly string[]
   readonly #hooks: Hooks
-  readonly #doubt: Doubt | undefined
   readonly #mergedUnchecked: RulesOptions['mergedUnchecked']
   readonly #hash: Env['hash']
   readonly #matchers = new Map<Kind, RuleMatcher>()
@@ -84,11 +82,10 @@ export class Rules {
    */
   constructor(
     filters: Filters,
-    { env, isStatic, readOnly, report, doubt, mergedUnchecked, actions = {} }: RulesOptions,
+    { env, isStatic, readOnly, report, mergedUnchecked, actions = {} }: RulesOptions,
   ) {
     this.actions = new ActionTable(actions)
     this.#mergedUnchecked = mergedUnchecked
-    this.#doubt = doubt
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
     this.#static = isStatic
@@ -239,10 +236,10 @@ export class Rules {
       : this.#hooks.call('write', path, () => printLike(data, answer))
   }
 
-  /** Under `strict`, this fails like the filter itself, so that devices retry once the filter is corrected. */
+  /** This fails like the filter itself, so that devices retry once the filter is corrected. */
   #reportMistake(hook: Kind, pattern: string, path: string, mistake: string | undefined): void {
     if (mistake === undefined) return
-    this.#hooks.call(hook, path, () => this.#doubt?.(`filters['${pattern}'].${hook} ${mistake}`))
+    this.#hooks.call(hook, path, () => refuseMistake(`filters['${pattern}'].${hook} ${mistake}`))
   }
 
   /** Returns the schema that writes to a path must fit, for display; undefined if there is none. */

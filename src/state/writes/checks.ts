@@ -1,14 +1,13 @@
 import { othersIn } from '../../core/mistakes/options.ts'
-import { writeOptionMistake } from '../../core/mistakes/write-options.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
+import { CREATE_ONLY, describeWriteOption } from '../../core/mistakes/write-options.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 
-// A write is checked for mistakes only if its interface asks for that, so links, restores and the outboxes of earlier
-// releases never are. The keys are symbols to keep them apart from a caller's options, and out of a request's digest.
+// The keys are symbols to keep them apart from a caller's options, and out of a request's digest.
 
-/** The handler of the doubts about a request's options and conditions. */
-export const DOUBT = Symbol('doubt')
-
-/** Set to check the data of a patch too. A caller who has chosen the format gets exactly that format. */
+/**
+ * Set to check the data of a patch for mistakes. Links, restores and queued patches without `checked` never are, and a
+ * caller who has chosen the format gets exactly that format.
+ */
 export const CHECKS_PATCH = Symbol('checksPatch')
 
 /** Set for a write from the outbox of a device, which may be of an earlier release. */
@@ -33,7 +32,6 @@ export interface Checked {
   readonly [FROM_OUTBOX]?: boolean
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
-  readonly [DOUBT]?: Doubt | undefined
   readonly [CHECKS_PATCH]?: boolean
 }
 
@@ -42,30 +40,20 @@ const COMMIT_OPTIONS = ['commit', 'commitTimeoutMs', 'idempotencyKey']
 /** The fields that requests have besides those that their kind of write honours. */
 const INTERNAL = ['idempotencyKey', 'refusesRetry', 'isKeyShared']
 
-/**
- * Reports the options that a request ignores.
- * @param overwrite the JSON before and after a `set`, if its entry exists
- */
+/** Refuses the options that a request would ignore. */
 export function checkWriteOptions(
   request: Checked & { readonly ifNoneMatch?: unknown },
   honoured: readonly string[],
-  overwrite?: readonly [before: string, after: string],
 ): void {
-  const doubt = request[DOUBT]
-  if (doubt === undefined) return
-  const names = othersIn(request, honoured).filter((name) => !INTERNAL.includes(name))
-  if (request.ifNoneMatch === true) names.push('ifNoneMatch')
-  if (names.length === 0) return
-  const known = [...honoured.filter((name) => /^(if|form)/.test(name)), ...COMMIT_OPTIONS]
-  report(writeOptionMistake(picked(request, names), known, overwrite), doubt)
+  if (request.ifNoneMatch === true) refuseMistake(`'ifNoneMatch' can't be true; ${CREATE_ONLY}`)
+  const name = othersIn(request, honoured).find((other) => !INTERNAL.includes(other))
+  if (name === undefined) return
+  const known = [...honoured.filter((each) => /^(if|form)/.test(each)), ...COMMIT_OPTIONS]
+  refuseMistake(describeWriteOption(name, known))
 }
 
-/** Reports the options that a push or a whole batch ignores. */
-export function checkCommitOptions(options: object, doubt: Doubt): void {
-  const names = othersIn(options, [...COMMIT_OPTIONS, 'from'])
-  report(writeOptionMistake(picked(options, names), COMMIT_OPTIONS), doubt)
-}
-
-function picked(options: object, names: readonly string[]): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => names.includes(name)))
+/** Refuses the options that a push or a whole batch would ignore. */
+export function checkCommitOptions(options: object): void {
+  const [name] = othersIn(options, [...COMMIT_OPTIONS, 'from'])
+  if (name !== undefined) refuseMistake(describeWriteOption(name, COMMIT_OPTIONS))
 }

@@ -2,7 +2,6 @@ import { unmarked } from '../../core/action.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { deliveryIn, type ReceivedWrite } from '../../core/protocol/delivery-parser.ts'
 import type { DeliveredAnswer } from '../../core/protocol/delivery.ts'
-import type { Doubt } from '../../core/strictness.ts'
 import type { Writer } from '../../store/store.ts'
 import { BatchError } from './batch.ts'
 
@@ -11,8 +10,6 @@ export interface ClientWrite extends ReceivedWrite {
   readonly by?: Writer | undefined
   /** True if the client has marked it as the call of an action. */
   readonly isMarked?: boolean
-  /** Set if the write is `checked`. */
-  readonly doubt?: Doubt | undefined
   /** Set for a recovered copy. It is overruled unless the entry still has the timestamp `over`, or is still missing. */
   readonly recovered?: {
     readonly created: bigint
@@ -62,9 +59,9 @@ export function withCause(error: SkerryError, { needsEntry }: ClientWrite): Sker
  * Parses the writes and batches that an offline client has sent, and gives each its writer.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
-export function readDelivery(json: string, by?: Writer, doubt?: Doubt): DeliveryItem[] {
+export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   const items = deliveryIn(json).map(withoutGuess)
-  for (const write of items.flat()) Object.assign(write, { by }, write.checked && { doubt })
+  for (const write of items.flat()) Object.assign(write, { by })
   return items
 }
 

@@ -84,7 +84,7 @@ export function repeatIn(
 
 function digestOf(request: WriteRequest, hash: Hash): string {
   const given = Object.entries(request).filter(
-    ([name, value]) => !/^(by|data|refusesUnknownFields)$/.test(name) && value !== undefined,
+    ([name, value]) => !/^(by|data|allowsUnknownFields)$/.test(name) && value !== undefined,
   )
   return hash(exactJson(Object.fromEntries(given)) + ('data' in request ? request.data : ''))
 }

@@ -1,6 +1,6 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { dateMistake } from '../../core/mistakes/arguments.ts'
-import { type Doubt, report } from '../../core/strictness.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
 import { ofItem } from './batch.ts'
 import { CHECKS_PATCH } from './checks.ts'
@@ -28,29 +28,29 @@ export function jsonText(value: unknown): string {
 }
 
 /** Chooses the format of a patch. It is checked for mistakes unless the caller has named one. */
-export function formOf(changes: unknown, form: PatchForm | undefined, doubt: Doubt) {
-  if (!form || form === 'merge-patch') report(dateMistake(changes), doubt)
+export function formOf(changes: unknown, form: PatchForm | undefined) {
+  if (!form || form === 'merge-patch') refuseMistake(dateMistake(changes))
   return { form: form ?? 'merge-patch', [CHECKS_PATCH]: !form }
 }
 
-export function requestOf(write: ValueWrite, item: number, doubt: Doubt): WriteRequest {
+export function requestOf(write: ValueWrite, item: number): WriteRequest {
   if (write.op === 'delete') return snapshotOf(write)
   try {
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }
     if (write.op !== 'patch') return { ...write, op: write.op, data }
-    return { ...write, data, ...formOf(write.data, write.form, doubt) }
+    return { ...write, data, ...formOf(write.data, write.form) }
   } catch (error) {
     throw ofItem(item, error)
   }
 }
 
 /** Converts what the function of a transaction has returned. */
-export function returnedRequests(writes: unknown, doubt: Doubt): WriteRequest[] {
+export function returnedRequests(writes: unknown): WriteRequest[] {
   if (!Array.isArray(writes))
     throw skerryError(
       'BATCH_INVALID',
       'the function must return a list of writes, if only an empty one',
     )
-  return (writes as ValueWrite[]).map((write, item) => requestOf(write, item, doubt))
+  return (writes as ValueWrite[]).map(requestOf)
 }

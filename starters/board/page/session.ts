@@ -5,7 +5,6 @@ import type { Paths } from './tasks.ts'
 declare const APP_VERSION: string
 
 export const client = connect<Paths>(location.origin, {
-  strict: true,
   offline: 'board',
   appVersion: APP_VERSION,
   // The saved token lets the app start offline. The client renews it.

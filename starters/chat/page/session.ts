@@ -13,7 +13,6 @@ export const auth = createAuthClient({ basePath: '/_skerry/auth', plugins: [orga
 /** Makes a client for the signed-in user, and erases their data at a sign-out or a deletion. */
 export const account = followAccount(auth, (token) =>
   connect<Paths>('/', {
-    strict: true,
     offline: 'chat',
     token,
     keep: KEEP,

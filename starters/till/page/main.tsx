@@ -50,7 +50,6 @@ function Session({ cashier, cart, setCart, setNotice }: SessionProps) {
   useEffect(() => {
     setNotice('')
     const client = connect<Paths>(location.origin, {
-      strict: true,
       token() {
         const shift = savedShift()
         if (shift?.cashier !== cashier) throw new Error('signed out in another tab')

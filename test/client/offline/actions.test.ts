@@ -56,7 +56,7 @@ async function optionsOf(more: ServerOptions = {}): Promise<ServerOptions> {
 async function cinema(more?: ServerOptions) {
   const node = await runningNode(await optionsOf(more))
   await node.state.set('stock/tickets', { left: 10 })
-  const ada = tablet({ keep, token: tokenOf('ada'), strict: true })
+  const ada = tablet({ keep, token: tokenOf('ada') })
   await ada.visit(node)
   return { node, ada, bob: connected(node.url, { token: tokenOf('bob') }) }
 }

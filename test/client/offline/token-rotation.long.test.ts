@@ -27,7 +27,7 @@ test("a write of a token that a node has seen is delivered under its user's next
 
 test.for([1, 2])("an offline erase with token %i covers the user's other token", async (serial) => {
   const { quota, device } = await interrupted()
-  const client = await device.start(undefined, { ...as('ada', serial), strict: true })
+  const client = await device.start(undefined, { ...as('ada', serial) })
   await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
   await client.erase({ unsent: true })
   expect(quota.rows.filter((row) => /"h?ada\\?"|sales/.test(row))).toEqual([])

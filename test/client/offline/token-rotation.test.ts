@@ -27,14 +27,9 @@ test("a refused write that finds no room in its user's storage waits for that us
   expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
 })
 
-test('an erase with a token that no node has seen warns, or fails under strict', async () => {
+test('an erase with a token that no node has seen fails', async () => {
   const { quota, device } = await rotated('sales/1')
-  const warn = vi.spyOn(console, 'warn').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  await (await device.start(undefined, as('ada', 2))).erase({ unsent: true })
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('earlier tokens stays'))
-  const eraseAs = async (user: object) =>
-    (await device.start(undefined, { ...user, strict: true })).erase()
+  const eraseAs = async (user: object) => (await device.start(undefined, user)).erase()
   await expect(eraseAs(as('ada', 2))).rejects.toMatchObject({ code: 'SKERRY_ERASE_USER_UNKNOWN' })
   // A JWT names its user, no token means all users, and then no user is left.
   for (const user of [sue, {}, as('ada', 2)]) await eraseAs(user)

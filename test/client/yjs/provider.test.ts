@@ -16,7 +16,7 @@ test.each([true, false])(
   'an edit is saved by itself and reaches a reader, with offline: %s',
   async (offline) => {
     const node = await runningNode()
-    const ada = attach(connected(node.url, { offline, strict: true }), { saveMs: 0 })
+    const ada = attach(connected(node.url, { offline }), { saveMs: 0 })
     const [saved, synced, status, removed] = [vi.fn(), vi.fn(), vi.fn(), vi.fn()]
     ada.provider.on('saved', saved)
     ada.provider.once('synced', synced)
@@ -214,7 +214,7 @@ test('a deletion closes open editors and later ones', async () => {
   const node = await runningNode()
   const { save, closed } = await open(connected(node.url))
   await save('a')
-  const client = connected(node.url, { offline: true, strict: true })
+  const client = connected(node.url, { offline: true })
   await deleteDocument(client, PATH)
   await expect.poll(() => closed).toEqual(['SKERRY_DOCUMENT_DELETED'])
   await expect(open(client, { initial })).rejects.toMatchObject({ code: closed[0] })
@@ -224,8 +224,8 @@ test('a deletion closes open editors and later ones', async () => {
 
 test('a deletion refuses a path with ordinary entries, and needs no connection', async () => {
   const node = await runningNode()
-  const offline = connected(NOWHERE, { offline: true, strict: true })
-  for (const client of [connected(node.url, { strict: true }), offline]) {
+  const offline = connected(NOWHERE, { offline: true })
+  for (const client of [connected(node.url), offline]) {
     for (const data of [{ title: 'Paint' }, { v: 1, update: 'Painted' }, 7]) {
       await client.set('tasks/1', data)
       await expect(deleteDocument(client, 'tasks')).rejects.toThrow("it holds 'tasks/1'")

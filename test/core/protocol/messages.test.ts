@@ -52,7 +52,7 @@ test('the messages of client and node are as recorded', async () => {
   }
   const node = await LoneNode.open({ id: 'shop', filters: { 'locked/*': { write: refuse } } })
 
-  const client = connected(node.url, { WebSocket, strict: true, appVersion: '1.0' })
+  const client = connected(node.url, { WebSocket, appVersion: '1.0' })
   await client.set('notes/1', { text: 'one', views: 0 })
   await record('greeting', '"hello"')
   await record('ping: cut long messages', '"path":"pieces"')

@@ -63,7 +63,7 @@ test.each([
   [[{ stock: 1 }, { barcode: { ne: 5 } }], /barcode/],
 ])('a mistaken $or is refused, and deletes nothing: %#', async ($or, message) => {
   const { state } = await shop()
-  const request = { op: 'delete', path: 'articles/*', where: { $or }, refusesUnknownFields: true }
+  const request = { op: 'delete', path: 'articles/*', where: { $or } }
   await expect(state.text.batch([request as never])).rejects.toThrow(message)
   expect(await state.keys('articles/*')).toHaveLength(4)
 })

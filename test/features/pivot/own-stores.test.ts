@@ -18,10 +18,22 @@ import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { Receipts } from '../../../src/features/pivot/protocol/receipts.ts'
 import { followed, scene } from './scene.ts'
 
-/** A node whose users lie in a store of their own. */
-async function nodeWithStore(id: string, leader?: string, options: ServerOptions = {}) {
-  const warn = vi.fn()
+/** Opens a store that takes text that is not JSON while its node runs, as the stores of earlier releases did. */
+async function openUnguardedStore() {
   const store = await openStore()
+  vi.spyOn(store, 'guardWrites').mockReturnValue(() => undefined)
+  return store
+}
+
+/** A node whose users lie in a store of their own. */
+async function nodeWithStore(
+  id: string,
+  leader?: string,
+  options: ServerOptions = {},
+  open = openUnguardedStore,
+) {
+  const warn = vi.fn()
+  const store = await open()
   const server = await runningNode({
     ...{ id, keys: [{ path: 'users/*', store }, 'settings'], nodeCheckIntervalMs: 3_600_000 },
     ...(leader !== undefined && { leader }),
@@ -65,7 +77,8 @@ test('a store in a directory keeps its entries, and has one user at a time', asy
 test('a write that misses the own store is logged once, and is a finding until it is deleted', async () => {
   const { server, set, warn } = await nodeWithStore('node')
   await set('users/secret', '1')
-  for (const name of ['ada', 'bob']) await server.state.set(`users/${name}`, {})
+  for (const name of ['ada', 'bob'])
+    await server.store.write([{ path: `users/${name}`, decide: () => '{}' }])
   expect(await server.state.list('users/*')).toHaveLength(2)
   expect(warn.mock.calls).toEqual([[{}, expect.stringContaining("'users/*' in the main store")]])
   expect(await statusOf(server)).toContain('has 2 entries under users/* in the main store')
@@ -106,7 +119,7 @@ test.each([
   async (release, pattern, path) => {
     const build =
       release === '0.8.0' ? await releasedBuild('abd2df5e') : { createServer, openStore }
-    const [store, copy] = [await openStore(), await build.openStore()]
+    const [store, copy] = [await openUnguardedStore(), await build.openStore()]
     for (const each of [store, copy]) onTestFinished(() => each.close())
     const leader = await runningNode({ keys: [{ path: pattern, store }], logger: { ...silent } })
     const follower = await build.createServer({
@@ -170,7 +183,7 @@ test('a follower confirms the writes that it has, but no delete of text that it 
 })
 
 test('a Go node is refused its poll of a single path until the text there is JSON', async () => {
-  const store = await openStore()
+  const store = await openUnguardedStore()
   onTestFinished(() => store.close())
   const { url } = await runningNode({ keys: [{ path: 'owner', store }], logger: { ...silent } })
   const pollAfter = async (data: string) => {
@@ -190,7 +203,6 @@ test('text from before the start is found, also beyond the limit of remembered p
   await fill(1001, 'hash')
   const server = await runningNode({
     keys: [{ path: 'users/*', store }],
-    strict: true,
     logger: { ...silent },
   })
   expect(await statusOf(server)).toContain('at least 1,000 entries')
@@ -198,10 +210,10 @@ test('text from before the start is found, also beyond the limit of remembered p
   await expect.poll(() => statusOf(server)).toContain('not JSON: see users/2000')
 })
 
-test('a strict node refuses text that is not JSON at shared paths, until it is closed', async () => {
-  const { server, set, read } = await nodeWithStore('node', undefined, { strict: true })
+test('a node refuses text that is not JSON at shared paths, until it is closed', async () => {
+  const { server, set, read } = await nodeWithStore('node', undefined, {}, openStore)
   await set('users/ada', '1')
-  await expect(set('users/ada', 'hash')).rejects.toMatchObject({ code: 'SKERRY_CALL_DOUBTFUL' })
+  await expect(set('users/ada', 'hash')).rejects.toMatchObject({ code: 'SKERRY_CALL_MISTAKEN' })
   expect(await read('users/ada')).toBe('1')
   await set('local/ada', 'hash')
   await server.close()
@@ -252,9 +264,9 @@ test('a shared pattern under the wrong name is answered with the right one', asy
   expect(await answer('pivot/orders')).toContain("add it to 'keys'")
 })
 
-test('a strict node refuses writes that miss the own store, but takes and reports those of an outbox', async () => {
-  const { server } = await nodeWithStore('node', undefined, { strict: true })
-  const refusal = { code: 'SKERRY_CALL_DOUBTFUL' }
+test('a node refuses writes that miss the own store, but takes and reports those of an outbox', async () => {
+  const { server } = await nodeWithStore('node')
+  const refusal = { code: 'SKERRY_CALL_MISTAKEN' }
   await expect(server.state.push('users/*', {})).rejects.toMatchObject(refusal)
   const posted = await fetch(`${server.url}/users/ada`, { method: 'POST', body: '{}' })
   expect(await posted.json()).toMatchObject(refusal)

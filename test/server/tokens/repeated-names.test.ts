@@ -25,7 +25,7 @@ test('the log, the status and an edit name the line of a repeated name', async (
     '{"roles":{"a":[]},\n"claims":[{"role":"a","when":{"g":"x",\n"g":"y"}}]}',
   )
   const logger = { ...silent, warn: (_: object, text: string) => void warnings.push(text) }
-  const node = await runningNode({ tokenFile, logger, strict: true })
+  const node = await runningNode({ tokenFile, logger })
   const expected = "line 3 of the token file repeats the name 'g'"
   const status = () => JSON.stringify(node.status().fleet[0]!.findings ?? [])
   expect(warnings.splice(0).join()).toContain(expected)

@@ -326,7 +326,7 @@ export class Device implements Users {
     return lasts()
   }
 
-  /** Counts the current user's undelivered writes and files, and under `strict` their set-aside copies. */
+  /** Counts the current user's undelivered writes and files, and their set-aside copies. */
   countUnsent(): Promise<number> {
     this.#followGreeting()
     return this.withSession(async (session) => {
@@ -336,7 +336,7 @@ export class Device implements Users {
         const { storage, copies } = this.#storages.named(name)
         const isOpen = name === session.stored.name
         count += await (isOpen ? session.countUnsent() : storage.read(WRITE_TABLES, unsentIn))
-        if (this.#host.strict) count += await copies.count()
+        count += await copies.count()
       }
       return count
     })

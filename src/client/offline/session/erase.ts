@@ -8,9 +8,6 @@ import { isOfDevice, mayBeKnownUser, ownerOf, storagesOfNobody } from './storage
 import type { Storages } from './storages.ts'
 import type { EraseOptions } from './user-storage.ts'
 
-const COPIES_ERASED =
-  'erase() has discarded entries that the node has lost; check sync.state.setAside first, or set the option strict'
-
 /** Erases the data of the user for whom a storage was selected last. */
 export class Eraser {
   readonly #host: OfflineHost
@@ -46,7 +43,7 @@ export class Eraser {
       for (const name of new Set(storagesOfNobody(known).includes(own) ? Object.values(map) : []))
         if (!names.includes(name)) completed.push(await this.#eraseAsNobody(map, name, unsent))
       if (completed.includes(false)) throw deviceError('ERASE_INCOMPLETE')
-      if (!isGreeted && mayBeKnownUser(known, own)) this.#reportUnknownUser()
+      if (!isGreeted && mayBeKnownUser(known, own)) throw deviceError('ERASE_USER_UNKNOWN')
     })
   }
 
@@ -65,20 +62,11 @@ export class Eraser {
   async #eraseStorage(map: StorageMap, name: string, options: EraseOptions): Promise<boolean> {
     const stored = this.#storages.named(name)
     const copies = options.unsent ? 0 : await stored.copies.count()
-    // An app that only reads has no reason to expect a refusal, which would leave its user signed in.
-    if (copies > 0 && this.#host.strict) throw clientError('WRITES_UNSENT', copies)
+    if (copies > 0) throw clientError('WRITES_UNSENT', copies)
     const isComplete = await stored.erase(options)
-    if (copies > 0) this.#host.warn(COPIES_ERASED)
     tellTabs(this.#host.platform, name, 'erased')
     // The next takeover finds spared work only by the map.
     if (isComplete) await this.#storages.unassign(name, map)
     return isComplete
-  }
-
-  /** Only warns without `strict`, since the erase is complete if the user is new to this device. */
-  #reportUnknownUser(): void {
-    const error = deviceError('ERASE_USER_UNKNOWN')
-    if (this.#host.strict) throw error
-    this.#host.warn(error.message)
   }
 }

@@ -3,7 +3,7 @@ import type { Hello } from '../../../core/protocol/greeting.ts'
 import { serial } from '../../../core/serial.ts'
 import { patchMistake } from '../../../core/mistakes/patch.ts'
 import { timestampOf } from '../../entry.ts'
-import { ClientError, clientError } from '../../error.ts'
+import { ClientError, clientError, refuseMistake } from '../../error.ts'
 import type { Undone } from '../../status.ts'
 import type { SaveAtUnload } from '../../unload.ts'
 import {
@@ -327,7 +327,7 @@ export class UserSession {
     return done.finally(() => this.#delayed.delete(done))
   }
 
-  /** Reports the mistakes of patches at their call. Where the device can't tell an entry's data, the node does later. */
+  /** Refuses mistaken patches at their call. Where the device can't tell an entry's data, the node does later. */
   #checkPatches(drafts: readonly Draft[], table: EntryTable): void {
     const { replica, outbox } = this
     for (const [at, draft] of drafts.entries()) {
@@ -338,7 +338,7 @@ export class UserSession {
       )
       const version = replica.isLoading ? table.get(draft.path) : replica.shownAt(draft.path)
       const stored: unknown = version?.data && !isChanging ? JSON.parse(version.data) : undefined
-      this.#host.report(patchMistake(draft.data, stored))
+      refuseMistake(patchMistake(draft.data, stored))
     }
   }
 

@@ -143,11 +143,10 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
   return { pivot, board, peers, leaderHttp, keys, leaders, migrated }
 }
 
-async function checkOwnStores(keys: readonly PivotKey[], { store, options, doubt }: NodeContext) {
-  const { strict, logger } = options
+async function checkOwnStores(keys: readonly PivotKey[], { store, options }: NodeContext) {
+  const { logger } = options
   const host: OwnStoreHost = {
     main: store,
-    refuse: strict ? doubt : undefined,
     warn: (message) => warnOperator(logger, {}, message),
     failed: (error) =>
       warnOperator(

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { run } from '../../../cli/in-process.ts'
 import { article, ARTICLES, browserOn } from '../../../client/offline/catalogue.ts'
@@ -134,10 +134,7 @@ test('copies outlast a node in memory and the start of encryption, and an erase(
   const client = await device.visit(node, { encryption: KEY })
   expect(client.sync.state.setAside).toBe(1)
   expect(markersIn(device.directory, ['a day of work', 'notes/1'])).toEqual([])
-  const warn = vi.spyOn(console, 'warn').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  await client.erase()
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('entries that the node has lost'))
+  await client.erase({ unsent: true })
   await expect.poll(() => node.status()).toContain('1 copy was erased')
   expect(await node.recover('--dry-run')).toMatchObject(said(0, /^erased\ta device\t\t1 copy/))
   expect(await node.recover('--wait')).toMatchObject(said(1, /^erased/))
@@ -145,9 +142,9 @@ test('copies outlast a node in memory and the start of encryption, and an erase(
   expect((await device.visit(node, { encryption: KEY })).sync.state.setAside).toBe(0)
 })
 
-test('under strict, neither the user nor a guest erases copies by accident', async () => {
+test('neither the user nor a guest erases copies by accident', async () => {
   const node = await LoneNode.open({ tokenFile: await tokenFileOf({ boss }) })
-  const device = tablet({ keep, strict: true, token: tokenOf('boss') })
+  const device = tablet({ keep, token: tokenOf('boss') })
   await (await device.visit(node)).set('notes/1', 'a day of work')
   await node.startEmpty()
   const client = await device.visit(node)
@@ -164,7 +161,7 @@ test('under strict, neither the user nor a guest erases copies by accident', asy
   expect(markersIn(device.directory, ['a day of work'])).toEqual([])
 })
 
-test('under strict, erase() also fails while the entries are being compared', async () => {
+test('erase() also fails while the entries are being compared', async () => {
   const offers: string[] = []
   class Stalling extends WebSocket {
     override send(text: string): void {
@@ -172,7 +169,7 @@ test('under strict, erase() also fails while the entries are being compared', as
       else super.send(text)
     }
   }
-  const { node, device } = await emptied({ strict: true })
+  const { node, device } = await emptied()
   const client = await device.start(node, { WebSocket: Stalling })
   await expect.poll(() => offers).toHaveLength(1)
   await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
