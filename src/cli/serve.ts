@@ -14,14 +14,13 @@ export function addServe(program: Command): void {
   const about = 'JSON file with options by name, as in docs/config.schema.json'
   command.addOption(new Flag('--config <file>', about).helpGroup(`${COMMON_GROUP}:`))
   command.action(async (given: Flags) => {
-    const repeatedNames: string[] = []
-    const settings = resolveSettings(given, process.env, (warning) => repeatedNames.push(warning))
+    const settings = resolveSettings(given, process.env)
     const file = given['config'] ?? process.env['SKERRY_CONFIG']
     if (typeof file === 'string') {
       for (const plugin of plugins) await plugin.checkConfigFile?.(file, settings)
     }
     const { serve } = await import('./serve/service.ts')
-    await serve(settings, repeatedNames)
+    await serve(settings)
   })
 }
 

@@ -1,9 +1,6 @@
-import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { messageOf, SkerryError, skerryError } from '../core/errors.ts'
+import { SkerryError } from '../core/errors.ts'
 import { unknownOptionError } from '../core/removed.ts'
-import { isRecord } from '../core/value.ts'
-import { repeatedNames } from '../server/access/repeated-names.ts'
 import {
   assertOneStorage,
   checkOptions,
@@ -12,7 +9,7 @@ import {
 } from '../server/options/option.ts'
 import { toOptionName } from './option-name.ts'
 import { flagOf, flags, serveOptions, type Settings, variableOf } from './options.ts'
-import { decodedText } from './text.ts'
+import { readSettingsFile } from './settings-file.ts'
 
 export type Flags = Readonly<Record<string, unknown>>
 
@@ -35,14 +32,10 @@ const STORAGE = Object.keys(writable).filter((name) => writable[name]!.isStorage
  * Merges flags, environment and config file. A flag wins over a variable, and a variable over the file.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or field
  */
-export function resolveSettings(
-  { config, ...given }: Flags,
-  env: NodeJS.ProcessEnv,
-  onRepeatedName?: (warning: string) => void,
-): Settings {
+export function resolveSettings({ config, ...given }: Flags, env: NodeJS.ProcessEnv): Settings {
   const file = config ?? env['SKERRY_CONFIG']
   const sources = [
-    ...(typeof file === 'string' ? [fromFile(file, onRepeatedName)] : []),
+    ...(typeof file === 'string' ? [fromFile(file)] : []),
     fromEnvironment(env),
     { values: parsed(given), label: flagOf },
   ]
@@ -101,18 +94,8 @@ function partsOf(text: string | undefined): unknown {
   }
 }
 
-function fromFile(file: string, onRepeatedName?: (warning: string) => void): Source {
-  let values: unknown
-  try {
-    const text = decodedText(readFileSync(file))
-    values = JSON.parse(text)
-    for (const warning of repeatedNames(text, 'the config file')) onRepeatedName?.(warning)
-  } catch (error) {
-    const why = `it must be a readable JSON file: ${messageOf(error)}`
-    throw skerryError('OPTION_INVALID', '--config', file, why)
-  }
-  if (!isRecord(values))
-    throw skerryError('OPTION_INVALID', '--config', file, 'it must hold a JSON object')
+function fromFile(file: string): Source {
+  const values = readSettingsFile('--config', file)
   // The schema is named for editors only.
   delete values['$schema']
   return { values, label: (name) => `${name} of ${basename(file)}` }

@@ -52,7 +52,6 @@ import { isAlone, standingOf } from './links/standing.ts'
 import { type Logger, silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
-import { diagnoseRepeatedNames } from './access/repeated-names.ts'
 import { operations } from './openapi/operations.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
@@ -252,10 +251,6 @@ export class Server {
       },
       { name: 'watches', diagnose: () => diagnoseWatches(this.id, this.#text.watchMemory) },
       { name: 'quota', diagnose: () => diagnoseQuota(this.id, this.#limitedUsers()) },
-      {
-        name: 'tokens',
-        diagnose: () => diagnoseRepeatedNames(this.id, this.#accessControl.tokens?.repeatedNames),
-      },
       { name: 'set-aside', diagnose: () => this.#devices.diagnose() },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,

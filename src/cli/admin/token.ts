@@ -21,6 +21,7 @@ interface TokenFlags extends FileFlags {
   readonly read?: string[]
   readonly write?: string[]
   readonly delete?: string[]
+  readonly history?: string[]
   readonly publish?: true
   readonly monitor?: true
   readonly admin?: true
@@ -38,6 +39,7 @@ export function addToken(program: Command): void {
     .option('--read <path>', 'allow reading a path or glob; again for more', collect)
     .option('--write <path>', 'allow writing it', collect)
     .option('--delete <path>', 'allow deleting it', collect)
+    .option('--history <path>', 'allow a reader to see its earlier versions', collect)
     .option('--publish', 'allow posting events')
     .option('--monitor', 'allow seeing status and metrics')
     .option('--admin', 'allow operating the node')
@@ -57,12 +59,12 @@ export function addToken(program: Command): void {
 
 async function add(name: string, flags: TokenFlags): Promise<void> {
   const { tokenFile, expires, node: nodes, role: roles, place, at } = flags
-  const permissions = (['read', 'write', 'delete', 'publish', 'monitor', 'admin'] as const).flatMap(
-    (verb): Permission[] => {
-      const paths = flags[verb] === true ? ['**'] : flags[verb]
-      return paths === undefined ? [] : [{ verbs: [verb], paths }]
-    },
-  )
+  const permissions = (
+    ['read', 'write', 'delete', 'history', 'publish', 'monitor', 'admin'] as const
+  ).flatMap((verb): Permission[] => {
+    const paths = flags[verb] === true ? ['**'] : flags[verb]
+    return paths === undefined ? [] : [{ verbs: [verb], paths }]
+  })
   if (nodes !== undefined) permissions.push({ verbs: ['admin'], paths: ['link'] })
   if (permissions.length === 0 && roles === undefined) {
     throw skerryError(

@@ -41,7 +41,8 @@ export function History({ path, loaded: { value, error }, loadOlder, ...actions 
       </ol>
       {versions.length === 1 && !versions[0]!.isFirst && (
         <p class="quiet hint">
-          Earlier versions are kept only with the option <code>history</code>.
+          Earlier versions are kept only with the option <code>history</code>, and shown only with
+          the permission <code>write</code> or <code>history</code>.
         </p>
       )}
       {hasOlder && (

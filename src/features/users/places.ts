@@ -7,6 +7,13 @@ interface Placed {
   readonly roles?: readonly string[] | undefined
 }
 
+/** The node that gets a part. */
+export interface Recipient {
+  readonly place: string | undefined
+  /** False or absent for release 0.8.0, which would refuse a whole list for the verb `history`. */
+  readonly knowsHistory?: boolean
+}
+
 /** The users and tokens that a node can hand to its followers, in the form of a token file. */
 export interface SharedUserList {
   readonly roles?: Readonly<Record<string, readonly object[]>>
@@ -39,7 +46,7 @@ export function unmatched(patterns: readonly string[], places: readonly string[]
 export class Parts {
   readonly #list: SharedUserList
   readonly #hash: Env['hash']
-  readonly #digests = new Map<string | undefined, string>()
+  readonly #digests = new Map<string, string>()
 
   constructor(list: SharedUserList, hash: Env['hash']) {
     this.#list = list
@@ -47,7 +54,7 @@ export class Parts {
   }
 
   /** Returns the part for a place as JSON, unaffected by changes at other places. Without a place, it has no users. */
-  textOf(place: string | undefined): string {
+  textOf({ place, knowsHistory }: Recipient): string {
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -61,11 +68,19 @@ export class Parts {
     const tokens = within(this.#list.tokens)
     const used = new Set([...people, ...tokens].flatMap(({ roles = [] }) => roles))
     const roles = Object.fromEntries([...used].map((name) => [name, this.#list.roles![name]]))
-    return JSON.stringify({ place, roles, people, tokens })
+    return JSON.stringify({ place, roles, people, tokens }, knowsHistory ? undefined : omitHistory)
   }
 
-  digestOf(place: string | undefined): string {
-    if (!this.#digests.has(place)) this.#digests.set(place, this.#hash(this.textOf(place)))
-    return this.#digests.get(place)!
+  digestOf(recipient: Recipient): string {
+    const key = JSON.stringify([recipient.place, recipient.knowsHistory === true])
+    if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
+    return this.#digests.get(key)!
   }
+}
+
+/** A replacer for `JSON.stringify`. A role or a field of a condition may be named `verbs` too, but lists no verbs. */
+function omitHistory(name: string, value: unknown): unknown {
+  return name === 'verbs' && Array.isArray(value)
+    ? value.filter((verb) => verb !== 'history')
+    : value
 }

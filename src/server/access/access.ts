@@ -7,10 +7,10 @@ import type { Store } from '../../store/store.ts'
 import type { ErrorReason } from '../../core/error-reasons.ts'
 
 /**
- * A kind of permission. `read`, `write` and `delete` apply to a path or glob. `monitor` allows seeing the node's status
- * and metrics. `admin` allows operating the node, and includes `monitor`.
+ * A kind of permission. `read`, `write` and `delete` apply to a path or glob. `history` lets a reader see earlier
+ * versions, as a writer does. `monitor` allows seeing the node's status and metrics. `admin` allows operating the node, and includes `monitor`.
  */
-export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
+export type Verb = 'read' | 'write' | 'delete' | 'history' | 'monitor' | 'admin'
 
 /**
  * The WebSocket subprotocol by which browsers send a token, since they can't set headers on a WebSocket. The client
@@ -21,7 +21,7 @@ export const BEARER_PROTOCOL = 'bearer'
 /** The room for a token and the other headers. Node's 16 KiB are too few for a JWT with 256 groups. */
 export const MAX_HEADER_BYTES = 32 * 1024
 
-export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'monitor', 'admin']
+export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'history', 'monitor', 'admin']
 
 /** The identity and permissions of a caller. */
 export interface Principal {
@@ -69,7 +69,7 @@ const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
   authenticated: false,
   anonymous: false,
-  may: (verb: Verb) => verb !== 'admin' && verb !== 'monitor',
+  may: (verb: Verb) => verb === 'read' || verb === 'write' || verb === 'delete',
 })
 
 /** The parts of a request that are available before its body. */
@@ -101,8 +101,6 @@ export interface Session {
 export interface TokenAuthenticator extends Authenticator {
   /** The error of the last attempt to reload the tokens or JWT signing keys, if it failed. */
   readonly fault: string | undefined
-  /** The warnings about names that the token file in use has twice. */
-  readonly repeatedNames?: readonly string[]
   /** Keeps the identity provider's last keys in the store, for a start while the provider is out of reach. */
   keepKeysIn(store: Store): Promise<void>
   /** Returns the id of the user with this name, if the two differ, as after a rename. */

@@ -29,6 +29,8 @@ export abstract class WatchedFiles {
   readonly #inTurn = serial()
   #fault: string | undefined
   #seen = ''
+  /** The signature at the previous poll. */
+  #polled = ''
   #cancel: CancelTimer | undefined
   #closed = false
 
@@ -68,6 +70,9 @@ export abstract class WatchedFiles {
 
   protected abstract load(): Promise<void>
 
+  /** Called once the files that failed to load have stayed the same for a poll, and so are not half written. */
+  protected onLastingFault(): void {}
+
   protected async reload(): Promise<void> {
     const { read, unread, label } = this.#words
     try {
@@ -89,6 +94,8 @@ export abstract class WatchedFiles {
 
   async #check(): Promise<void> {
     await this.refresh()
+    if (this.#fault !== undefined && this.#seen === this.#polled) this.onLastingFault()
+    this.#polled = this.#seen
     this.#schedule()
   }
 

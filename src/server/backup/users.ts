@@ -9,6 +9,7 @@ import { PRIVATE_FILE } from '../../core/mode.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 import { giveToOwner, makePrivateDirectory } from '../../store/sqlite/files.ts'
 import { decodedText } from '../access/secret-file.ts'
+import { parseSecretJson } from '../access/secret-json.ts'
 import { stateFileOf } from '../tokens/state-file.ts'
 import { type ByteTransform, STATE_FILE, TOKEN_FILE, type UserChecksums } from './backup.ts'
 
@@ -21,7 +22,7 @@ export interface UserFiles {
 
 /** Reads a node's token file and state. Throws if one is broken, since its copy must not displace a good one. */
 export async function readUserFiles(tokenFile: string): Promise<UserFiles> {
-  const { parseSecretJson, parseTokenFile } = await import('../tokens/token-file.ts')
+  const { parseTokenFile } = await import('../tokens/token-file.ts')
   const read = async (file: string, check: (text: string) => unknown) => {
     try {
       const bytes = await readFile(file)

@@ -230,9 +230,12 @@ function lowSpace({ id, space, disk }: ServerFacts, report?: DiskReport): Findin
 function unreadFiles({ id: node, accessErrors }: ServerFacts): Finding | undefined {
   if (accessErrors.length === 0) return undefined
   return {
-    ...{ kind: 'access-files', urgency: 'later', node, action: 'What to check' },
+    kind: 'access-files',
+    urgency: 'now',
+    node,
+    action: 'What to check',
     says: `can’t read ${counted(accessErrors.length, 'file')} of tokens, keys or certificates.`,
-    advice: `It keeps using the last version that it could read. ${accessErrors[0]}`,
+    advice: `It uses the last version that it could read, without the tokens and users that have left the file. ${accessErrors[0]}`,
   }
 }
 

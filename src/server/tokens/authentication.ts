@@ -13,6 +13,7 @@ import {
   VERBS,
 } from '../access/access.ts'
 import { SIGNATURE_SCHEME } from '../trust/signature.ts'
+import { keepStillListed } from './broken-file.ts'
 import { isSamePermission } from './conditional.ts'
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
@@ -21,7 +22,7 @@ import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
 import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
-import { idOf, type TokenFile } from './schema.ts'
+import { idOf, type TokenFile, type UserRecord } from './schema.ts'
 import { TokenFileCache } from './file-cache.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
@@ -61,13 +62,18 @@ export interface TokenFiles {
 
 /** Authenticates requests by their bearer token. */
 export class Authentication extends WatchedFiles implements TokenAuthenticator {
-  repeatedNames: readonly string[] = []
   readonly fileCache = new TokenFileCache()
   readonly #options: ResolvedOptions
   readonly #jwt: Jwt | undefined
   /** The client WebSockets and replication links that were authenticated with a token. */
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
+  #validFile: TokenFile | undefined
+  /** What counts of the valid file, which is less once a broken one has replaced it. */
+  #listedFile: TokenFile | undefined
+  #isExcluded: (user: UserRecord) => boolean = () => false
+  /** The text of a token file that was refused, until it has taken effect. */
+  #brokenText: string | undefined
   #more: TokenSource | undefined
   #accounts: AccountSource | undefined
   #checkFile: ((file: TokenFile) => void) | undefined
@@ -92,6 +98,11 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return this.#tokens
   }
 
+  /** The last token file that was accepted. {@link file} lacks its excluded users, and what a broken file drops. */
+  get validFile(): TokenFile | undefined {
+    return this.#validFile
+  }
+
   get tokenFiles(): TokenFiles {
     return { own: this.#tokens?.file, received: this.#more?.received() }
   }
@@ -104,6 +115,20 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** Sets a check for callers whose permissions may come from elsewhere than the token file. It may delay or refuse them. */
   checkHolders(check: (holder: Principal) => Promise<void> | undefined): void {
     this.#checkHolder = check
+  }
+
+  /** Keeps out the users of the token file who pass the test, now and after each reload. */
+  excludeUsers(isExcluded: (user: UserRecord) => boolean): void {
+    this.#isExcluded = isExcluded
+    if (this.#listedFile !== undefined) this.#admitListed(this.#listedFile)
+    this.endWithdrawn()
+  }
+
+  #admitListed(listed: TokenFile): void {
+    const people = listed.people?.filter((user) => !this.#isExcluded(user))
+    const isWhole = people?.length === listed.people?.length
+    this.#listedFile = listed
+    this.#tokens = new Tokens(isWhole ? listed : { ...listed, people: people! }, this.#tokens)
   }
 
   extend(source: TokenSource): void {
@@ -135,11 +160,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   hasLostAccess(name: string): boolean {
-    const { own, received } = this.tokenFiles
     const lists = (file?: TokenFile) =>
       file?.tokens?.some((token) => token.name === name) ||
       file?.people?.some((user) => idOf(user) === name)
-    if (lists(own) || lists(received)) return false
+    if (lists(this.#validFile) || lists(this.#more?.received())) return false
     // Only an identity provider knows whether one of its users still has access.
     return this.#accounts?.hasLostAccess(name) ?? this.#jwt === undefined
   }
@@ -264,24 +288,26 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   protected async load(): Promise<void> {
     const { tokenFile, jwt } = this.#options
     if (tokenFile !== undefined) {
+      let text: string | undefined
       try {
-        const text = readSecretFile(tokenFile, this.logger)
-        const { file, repeats } = this.fileCache.parse(text)
+        text = readSecretFile(tokenFile, this.logger)
+        const file = this.fileCache.parse(text)
         this.#accounts?.check(file)
         this.#checkFile?.(file)
-        this.#tokens = new Tokens(file, this.#tokens)
-        this.repeatedNames = repeats
+        this.#admitListed(file)
+        this.#validFile = file
+        this.#brokenText = undefined
       } catch (error) {
+        this.#brokenText = text
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.logger)
-      const pitfalls = pitfallsOf(this.#tokens.file, this.#options.askedHistory)
-      for (const warning of [...this.repeatedNames, ...pitfalls])
+      for (const warning of pitfallsOf(this.#validFile!))
         warnOperator(this.#options.logger, {}, warning)
-      if (jwt === undefined && this.#tokens.file.claims?.length)
+      if (jwt === undefined && this.#validFile!.claims?.length)
         warnOperator(this.#options.logger, {}, "'claims' has no effect at a node without --jwks")
-      for (const name of this.#tokens.adminsWithoutData) {
+      for (const name of this.#tokens!.adminsWithoutData) {
         this.logger.warn(
           { token: name },
           `the token of '${name}' has the permission 'admin' on everything, but export, backup and import also need ` +
@@ -295,6 +321,14 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   protected override async reload(): Promise<void> {
     await super.reload()
     // Check the sessions even after a failure: the token file may have loaded, and only the JWT keys not.
+    this.endWithdrawn()
+    this.#more?.reloaded()
+  }
+
+  protected override onLastingFault(): void {
+    if (this.#brokenText === undefined) return
+    this.#admitListed(keepStillListed(this.#validFile!, this.#brokenText))
+    this.#brokenText = undefined
     this.endWithdrawn()
     this.#more?.reloaded()
   }

@@ -33,7 +33,7 @@ export function conditionalPermission(
   paths: readonly string[],
   subject: string | undefined,
 ): ConditionalPermission | undefined {
-  const verb = verbs.find((each) => ['admin', 'monitor', 'publish'].includes(each))
+  const verb = verbs.find((each) => ['history', 'admin', 'monitor', 'publish'].includes(each))
   if (verb !== undefined) throw new Error(`'${verb}' takes no 'where' or 'fields'`)
   if (fields !== undefined && !verbs.includes('write'))
     throw new Error("'fields' limits writes and hides nothing, so it needs the verb 'write'")

@@ -111,8 +111,12 @@ export class Holder implements Principal {
     this.authenticated = !anonymous
     this.anonymous = anonymous
     const paths: Record<Verb, string[]> = {
-      ...{ read: [], write: [], delete: [] },
-      ...{ monitor: [], admin: [] },
+      read: [],
+      write: [],
+      delete: [],
+      history: [],
+      monitor: [],
+      admin: [],
     }
     const places = { '{sub}': subject === undefined ? [] : [subject], '{node}': nodes ?? [] }
     for (const given of permissions) {

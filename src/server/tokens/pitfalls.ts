@@ -1,13 +1,12 @@
-import { EVERYTHING, intersect } from '../../core/path.ts'
+import { EVERYTHING } from '../../core/path.ts'
 import { VERBS } from '../access/access.ts'
-import type { ResolvedOptions } from '../options/resolve.ts'
 import { isConditional } from './conditional.ts'
 import { Holder, type Permission } from './permissions.ts'
 import type { TokenFile } from './schema.ts'
 import { isTeamRole, SAMPLE_TEAM, TEAM, withTeam } from './teams.ts'
 
 /** Lists warnings about a valid token file that allows more than its author probably means. */
-export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHistory']): string[] {
+export function pitfallsOf(file: TokenFile): string[] {
   const { roles = {}, tokens = [], anonymous = [] } = file
   // Roles are checked one by one, since a second role is the usual way to widen the first.
   const lists = [
@@ -25,13 +24,6 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
   )
   for (const [name, permissions] of Object.entries(roles))
     warnings.push(...teamPitfalls(permissions, anonymous).map((why) => `the role '${name}' ${why}`))
-  const publicPaths = new Holder('', anonymous).paths('read')
-  for (const [pattern, versions] of Object.entries(history)) {
-    if (versions === 0 || !publicPaths.some((path) => intersect(path, pattern))) continue
-    warnings.push(
-      `the history of '${pattern}' covers public paths: callers without a token can read what was corrected or deleted there`,
-    )
-  }
   return warnings
 }
 

@@ -2,9 +2,9 @@ import type { ErrorObject } from 'ajv'
 import { hash } from 'node:crypto'
 import { foldedName } from '../../core/author.ts'
 import { messageOf } from '../../core/errors.ts'
-import { faultOf } from '../../core/json-syntax.ts'
 import { momentIn } from '../../core/moment.ts'
 import { assertKey, isGlob } from '../../core/path.ts'
+import { parseSecretJson } from '../access/secret-json.ts'
 import { isPinHash } from './password.ts'
 import { assertPlace, Holder, type Permission } from './permissions.ts'
 import {
@@ -51,21 +51,6 @@ interface CheckOptions {
  */
 export function parseTokenFile(text: string, checked?: TokenFile): TokenFile {
   return checkTokenFile(parseSecretJson(text), { checked })
-}
-
-/** Like `JSON.parse`, whose own errors may quote the text, or lack a position. */
-export function parseSecretJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    const { at, line, says } = faultOf(text)!
-    const before = text.slice(0, at).trimEnd()
-    const isStrayComma = before.endsWith(',') && /[\]}]/.test(text.charAt(at))
-    const where = isStrayComma
-      ? `${before.split('\n').length}, which has an extra comma`
-      : `${line}: ${says}`
-    throw new Error(`it is not JSON: see line ${where}`)
-  }
 }
 
 /** @throws Error that describes the first mistake */

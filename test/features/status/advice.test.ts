@@ -148,7 +148,7 @@ test.each<[more: object, sync: object, items: object[]]>([
   [
     { deferred: 1, ready: false, accessErrors: ['e'] },
     {},
-    [{ kind: 'not-ready' }, { kind: 'clock' }, { kind: 'access-files' }],
+    [{ kind: 'not-ready' }, { kind: 'access-files' }, { kind: 'clock' }],
   ],
 ])('the problems of status %# come with their advice, in order', (more, sync, items) => {
   expect(judged(more, sync).items).toMatchObject(items)

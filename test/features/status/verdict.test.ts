@@ -82,9 +82,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'a broken file',
     withSync({}, { accessErrors: ['tokens.json is no JSON'] }),
-    [
-      'later access-files: office can’t read 1 file of tokens, keys or certificates. [What to check]',
-    ],
+    ['now access-files: office can’t read 1 file of tokens, keys or certificates. [What to check]'],
   ],
   [
     'a line that is nearly poor',
@@ -456,7 +454,6 @@ test('the table covers each kind of finding, except those tested on real nodes',
     'files',
     'evict',
     'long-reader',
-    'repeated-name',
     'people',
     'lost-files',
     'unattached-files',

@@ -166,10 +166,10 @@ describe('a removed user who is listed again', () => {
     return { start: () => new Removals(store, env, { ...silent, warn }), write, reported }
   }
 
-  test('is reported once for each return', async () => {
+  test('with a new password is reported once for each return', async () => {
     const { start, reported } = await watching()
     for (const ids of ['ada bob', 'ada', 'ada bob', 'ada bob', 'cy bob', 'ada bob'])
-      await start().check(ids.split(' '))
+      await start().check(await Promise.all(ids.split(' ').map((id) => account(id))))
     expect(reported()).toEqual([{ ids: ['bob'] }, { ids: ['ada'] }])
   })
 
@@ -181,7 +181,7 @@ describe('a removed user who is listed again', () => {
     await start().addAuthors(['till'])
     await write('bob')
     await start().addAuthors(['till'])
-    await start().check(['ada', 'bob', 'till'])
+    await start().check(await Promise.all(['ada', 'bob', 'till'].map((id) => account(id))))
     expect(reported()).toEqual([{ ids: ['ada'] }])
   })
 })

@@ -65,3 +65,17 @@ test('a leader of 0.8.0 hands down row-level permissions, and the changes of our
   expect(await admitted(shop, ['ada', 'eve'])).toEqual(['ada'])
   expect(await statusWith(shop, await signedIn(shop, 'ada'), 'sales/*')).toBe(200)
 })
+
+test('a follower of 0.8.0 gets its users without the verb history, which it would refuse', async () => {
+  const { office } = await officeWith({
+    roles: {
+      cashier: [{ verbs: ['read', 'history'], paths: ['sales/*'] }, { verbs: ['history'] }],
+    },
+    people: [await account('ada', '**')],
+    tokens: [linkToken('old', 'north/old')],
+  })
+  const old = await releasedNode((await followerOf(office, 'old')).options)
+  await expect.poll(() => old.status().people!.count).toBe(1)
+  await expect.poll(() => office.status().people!.followers).toMatchObject([{ outdated: false }])
+  expect(await statusWith(old, await signedIn(old, 'ada'))).toBe(200)
+})

@@ -48,7 +48,7 @@ async function expectServersToAgree(
   await change({ people: [bob] })
   expect(await watching.closed).toBe(1008)
   await first.close()
-  await change({ people: [ada] })
+  await change({ people: [{ ...ada, unlocks: 1 }] })
   await expect.poll(() => statusWith(second, bobs)).toBe(401)
   expect(await admitted(second, ['ada', 'bob'])).toEqual(['ada'])
 }

@@ -18,7 +18,7 @@ async function lookupsAmong(length: number): Promise<number> {
   const [path, cache] = [`${scratchDir()}/tokens.json`, new TokenFileCache()]
   const people = Array.from({ length }, (_, n) => userOf(`user${n}`))
   writeFileSync(path, JSON.stringify({ roles, people }))
-  const load = () => cache.parse(readFileSync(path, 'utf8')).file
+  const load = () => cache.parse(readFileSync(path, 'utf8'))
   const before = new Tokens(load())
   let lookups = 0
   Object.defineProperty(before.file.roles, 'editor', { get: () => (lookups++, roles.editor) })
@@ -43,7 +43,7 @@ test('a change of one user checks no other against the roles', async () => {
 function reloaded(change: object): [TokenFile, TokenFile] {
   const cache = new TokenFileCache()
   const parse = (more: object) =>
-    cache.parse(JSON.stringify({ roles, people: [ada, bob], ...more })).file
+    cache.parse(JSON.stringify({ roles, people: [ada, bob], ...more }))
   return [parse({}), parse(change)]
 }
 

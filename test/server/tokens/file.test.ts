@@ -32,7 +32,7 @@ test.each<[unknown, string]>([
   [withToken({ place: 'north/*' }), "'place' must be like north/depot"],
   [
     withToken({ rights: [{ verbs: ['wirte'] }] }),
-    'must be one of read, write, delete, monitor, admin',
+    'must be one of read, write, delete, history, monitor, admin',
   ],
   [
     { roles: { driver: [{ verbs: [], paths: ['a//b'] }] } },

@@ -42,6 +42,7 @@ test('a permission covers its verbs, on all paths if it lists none, and admin in
     ['read', ['notes/*']],
     ['write', []],
     ['delete', ['notes/*']],
+    ['history', []],
     ['monitor', ['**']],
     ['admin', ['**']],
   ])

@@ -76,7 +76,7 @@ test('a token file that breaks shows in status and metrics until it is fixed', a
     return server.status().accessErrors
   }
   expect([server.status().accessErrors, await metric()]).toEqual([[], '1'])
-  await writeFile(file, '{"tokens":')
+  await writeFile(file, `${TOKENS},`)
   await expect.poll(errors).toEqual([expect.stringContaining('it is not JSON')])
   expect(await metric()).toBe('0')
   await writeFile(file, TOKENS)

@@ -103,7 +103,7 @@ test('a token is withdrawn if only the name of its role changes', () => {
 test('a team role that reaches beyond its team causes a warning', () => {
   const wide = [read('teams/{team}/**'), read('teams/**')]
   const rows = [where({ team: '{team}' }), read('tasks/*')]
-  expect(pitfallsOf({ roles: { ...roles, wide, rows } }, {})).toEqual([
+  expect(pitfallsOf({ roles: { ...roles, wide, rows } })).toEqual([
     expect.stringContaining("'rows' does not limit 'read'"),
     expect.stringContaining("'tenant' opens any top-level path"),
     expect.stringContaining("'wide' does not limit 'read' to its team"),

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
-import { diagnoseUsers } from '../findings.ts'
+import { diagnoseRevoked, diagnoseUsers } from '../findings.ts'
 import { Guesses, guessTarget } from '../guesses.ts'
 import type { PeopleStatus } from '../status.ts'
 import { adminHandlers } from './admin/handlers.ts'
@@ -35,6 +35,7 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
   // A damaged metadata record must not keep the node from starting: the leader sends the list again, and users sign in
   // again.
   await Promise.all([lists, signer, guesses].map((part) => part.load().catch(failed)))
+  await lists.loadRemovals().catch(failed)
   lists.authentication.extend({
     listed: (token) => people.principalOf(token),
     signed: (token) => signer.principalOf(token),
@@ -72,7 +73,10 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
       return isUsed || found.managed || people.isFileOutdated ? { people: found } : {}
     },
     diagnose: () => ({
-      findings: diagnoseUsers(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
+      findings: [
+        ...diagnoseUsers(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
+        ...diagnoseRevoked(store.nodeId, lists.revoked),
+      ],
     }),
     async start() {
       await lists.start()

@@ -6,7 +6,7 @@ import type { NodeContext } from '../../../server/feature.ts'
 import type { Links } from '../../../server/links/links.ts'
 import { withoutBrackets } from '../../../server/options/addresses.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
-import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
+import type { TokenFile, UserRecord } from '../../../server/tokens/schema.ts'
 import { RECORD } from '../../../store/records.ts'
 import { type FollowerList, Handout } from '../handout.ts'
 import { StoredUserList } from '../stored-list.ts'
@@ -97,17 +97,38 @@ export class Lists {
     await Promise.all([this.#saving.stop(), this.#polling.stop(), this.#removals.stop()])
   }
 
-  /** Warns if the token file admits a user who was removed from it. */
+  async loadRemovals(): Promise<void> {
+    await this.#removals.load()
+    this.#excludeRevoked()
+  }
+
+  /** The names of the removed users whom the token file lists again with a former password. */
+  get revoked(): string[] {
+    const { file, validFile } = this.authentication
+    if (file?.file === validFile) return []
+    return validFile!.people?.filter(this.#isRevoked).map(({ name }) => name) ?? []
+  }
+
+  readonly #isRevoked = (user: UserRecord): boolean => this.#removals.isRevoked(user)
+
+  #excludeRevoked(): void {
+    this.authentication.excludeUsers(this.#isRevoked)
+    this.#tellFollowers()
+  }
+
+  /** Records who has left the token file. A user whom a broken file drops has not. */
   async checkRemovals(): Promise<void> {
-    const file = this.authentication.file?.file
+    const file = this.authentication.validFile
     if (file === undefined || this.revision.isOutdated) return
     const { people = [], tokens = [], roles } = file
-    const checked = this.#removals.check(people.map(idOf)).catch(this.failed)
+    const checked = this.#removals.check(people).catch(this.failed)
     // Without roles there are no users, and a follower's authors are its leader's users.
     const hasOwnUsers = roles !== undefined && !this.#context.options.peopleFromLeader
     // A start does not wait for the scan, but later checks do.
     if (hasOwnUsers) this.#removals.addAuthors(tokens.map(({ name }) => name)).catch(this.failed)
     await checked
+    // Another server of the store may have recorded the removal.
+    if (this.authentication.file!.file.people?.some(this.#isRevoked)) this.#excludeRevoked()
   }
 
   fileChanged(): void {
@@ -161,7 +182,7 @@ export class Lists {
 
   #digest(): string {
     return (this.#fileDigest ??= this.#context.env.hash(
-      JSON.stringify(this.authentication.file!.file),
+      JSON.stringify(this.authentication.validFile),
     ))
   }
 }

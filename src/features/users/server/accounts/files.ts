@@ -5,14 +5,12 @@ import { dirname } from 'node:path'
 import { messageOf, SkerryError, skerryErrorFrom } from '../../../../core/errors.ts'
 import { PRIVATE_FILE } from '../../../../core/mode.ts'
 import { syncUpwards } from '../../../../runtime/fsync.ts'
-import { repeatedNames } from '../../../../server/access/repeated-names.ts'
 import { readSecretFile } from '../../../../server/access/secret-file.ts'
 import { TokenFileCache } from '../../../../server/tokens/file-cache.ts'
 import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { checkEdit } from '../../../../server/tokens/token-file.ts'
 import { Accounts } from './accounts.ts'
-import { objectsWithRepeats, textOf } from './file-text.ts'
 import { withLock } from './lock.ts'
 import { readState } from './state.ts'
 
@@ -24,7 +22,7 @@ interface EditOptions {
 /**
  * Edits a token file and its state, or creates them. Nothing is written if the file is invalid before or after.
  * @param change must replace what it changes, since `accounts.file` may be the content in effect
- * @param warn called if the file has users but no state, as after an upgrade or a partial restore, or has a name twice
+ * @param warn called if the file has users but no state, as after an upgrade or a partial restore
  * @returns what `change` returns
  * @throws SKERRY_TOKEN_FILE_UNCHANGED, SKERRY_TOKEN_FILE_BUSY, SKERRY_FILE_FAILED, and the SkerryErrors of `change`
  */
@@ -39,22 +37,19 @@ export async function editAccounts<T>(
     return await withLock(target, async (assertHeld) => {
       const original = statSync(target, { throwIfNoEntry: false })
       const text = original ? readSecretFile(target) : '{"tokens":[]}'
-      const { file, repeats } = cache.parse(text)
-      // Without its repeated name, a rule would lose its finding and the only trace of the dropped condition.
-      const verbatim = new Map(repeats.length > 0 ? objectsWithRepeats(file, text) : [])
+      const file = cache.parse(text)
       const state = await readState(target)
       const accounts = new Accounts(file, state, cost)
       const result = applyChange(path, accounts, change)
       const texts = new Map<string, string>()
-      const stateText = textOf(accounts.state)
+      const stateText = formatFile(accounts.state)
       // Write the state first, so that no crash leaves a removed user's id free.
-      if (stateText !== textOf(state)) texts.set(stateFileOf(target), stateText)
-      const newText = textOf(accounts.file, verbatim)
+      if (stateText !== formatFile(state)) texts.set(stateFileOf(target), stateText)
+      const newText = formatFile(accounts.file)
       texts.set(target, newText)
-      if (repeats.length === 0) cache.last = { text: newText, file: accounts.file, repeats }
+      cache.last = { text: newText, file: accounts.file }
       await replaceAll(texts, original, assertHeld)
       if (state.usedIds.length === 0 && file.people?.length) warn?.(formerUsersWarning(target))
-      for (const warning of repeatWarnings(repeats, newText)) warn?.(warning)
       return result
     })
   } catch (error) {
@@ -63,12 +58,8 @@ export async function editAccounts<T>(
   }
 }
 
-function repeatWarnings(before: readonly string[], newText: string): string[] {
-  const left = before.length > 0 ? repeatedNames(newText, 'the token file') : []
-  if (left.length === before.length) return left
-  return before.map(
-    (each) => `${each}; this edit may have removed the others, so check what the file allows`,
-  )
+function formatFile(content: object): string {
+  return `${JSON.stringify(content, null, 2)}\n`
 }
 
 function formerUsersWarning(tokenFile: string): string {

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
 import { fileSignature } from '../../../../server/access/watch.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
-import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
+import { parseSecretJson } from '../../../../server/access/secret-json.ts'
 import { ajv } from '../../../../server/tokens/ajv.ts'
 import type { InvitationRecord } from './invitations.ts'
 

@@ -59,7 +59,7 @@ export class ManagedFile {
   async read(): Promise<TokenFile> {
     const { authentication } = this.#host
     await authentication.refresh()
-    return this.#unlessOutdated(authentication.file!.file)
+    return this.#unlessOutdated(authentication.validFile!)
   }
 
   async invitations(): Promise<readonly InvitationRecord[]> {
@@ -106,7 +106,7 @@ export class ManagedFile {
   /** Rounds up a revision that a command has written. Otherwise any command on the previous file would reach it too. */
   confirmCommands(): void {
     const { authentication, revision, failed } = this.#host
-    const current = authentication.file!.file.revision ?? 0
+    const current = authentication.validFile!.revision ?? 0
     if (this.#isRunning && current % REVISION_STEP !== 0 && current >= revision.highest)
       this.#confirming = this.edit(() => undefined).catch(failed)
   }

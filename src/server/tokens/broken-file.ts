@@ -1,0 +1,32 @@
+import type { TokenFile } from './schema.ts'
+import { digestOf } from './token-file.ts'
+
+/** Matches a string, which may look like a comment, or else a comment. People comment out a line to revoke it. */
+const STRING_OR_COMMENT = /("(?:[^"\\\n]|\\.)*")|\/\/.*|#.*|\/\*[\s\S]*?\*\//g
+
+/** Matches the escapes that some programs write for `/`, `+` and `=`. */
+const ESCAPE = /\\\/|\\u[0-9a-fA-F]{4}/g
+
+/** Matches a name, a token, a digest or the hash of a password. */
+const WORD = /\$scrypt\$[^"'\s]+|[\w.~+/-]+=*/g
+
+/**
+ * Returns what still counts of a valid token file after it has been replaced by a broken text: the tokens and users
+ * whose secret or hash is in that text. So a typo neither locks anybody out nor undoes a revocation.
+ */
+export function keepStillListed(valid: TokenFile, broken: string): TokenFile {
+  // Such a text is no edit: the file was cut to nothing, is damaged, or has an unknown encoding.
+  if (broken.trim() === '' || broken.includes('\0')) return valid
+  const plain = broken
+    .replace(STRING_OR_COMMENT, '$1')
+    .replace(ESCAPE, (escape) => JSON.parse(`"${escape}"`) as string)
+  const words = new Set(plain.match(WORD))
+  const { tokens = [], people = [], anonymous, claims, ...rest } = valid
+  return {
+    ...rest,
+    tokens: tokens.filter((one) => words.has(one.token ?? one.sha256!) || words.has(digestOf(one))),
+    people: people.filter(({ password }) => words.has(password)),
+    ...(anonymous && words.has('anonymous') && { anonymous }),
+    ...(claims && words.has('claims') && { claims }),
+  }
+}
