@@ -56,7 +56,7 @@ function intercept(host: Server, prefix: string, node: Mounted): void {
     const { localAddress = '127.0.0.1' } = request.socket
     if (!node.server.listening) refuse(answer, skerryError('NOT_READY'))
     else if (node.isGuarded || isLoopback(localAddress)) node.server.emit(event, ...given)
-    else refuse(answer, skerryError('HOST_INSECURE', localAddress))
+    else refuse(answer, skerryError('HOST_INSECURE', 'listening on', localAddress))
     return true
   }
 }

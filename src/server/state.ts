@@ -1,8 +1,7 @@
-import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import type { Env } from '../core/env.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
-import { covers, intersect } from '../core/path.ts'
+import { covers } from '../core/path.ts'
 import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
@@ -100,36 +99,15 @@ function ownStoreRefusal(main: Store, options: ResolvedOptions): (path: string) 
 
 /** Warns of options that are valid, but probably don't do what the user expects. */
 function warnOfPitfalls(options: ResolvedOptions): void {
-  const { filters, logger, openRead, static: isStatic, allKeys } = options
-  const warn = (pattern: string, message: string): void =>
-    warnOperator(logger, { pattern }, message)
-  if (options.data?.startsWith('~'))
-    warnOperator(
-      logger,
-      {},
-      `only a shell expands '~', so the data goes to ${resolve(options.data)}`,
-    )
-  if (options.quota && !options.authenticates)
-    warnOperator(logger, {}, "'quota' has no effect without authentication, since it is per user")
-  for (const pattern of isStatic ? [] : openRead) {
-    warn(pattern, `'openRead' has no effect without 'static': '${pattern}' is not read-only`)
-  }
+  const { logger, allKeys } = options
   // A follower or a peer takes what others have written. A leader can't tell what its followers will send.
   const hasOtherWriters =
     options.peers.length > 0 ||
     allKeys.some(({ leader, direction }) => leader && direction !== 'push')
   for (const pattern of hasOtherWriters ? Object.keys(options.actions ?? {}) : [])
-    warn(
-      pattern,
+    warnOperator(
+      logger,
+      { pattern },
       `the rules of the action '${pattern}' hold only on this node, which also takes the writes of others; let one node own the paths that it reads and writes`,
     )
-  for (const [pattern, filter] of Object.entries(filters)) {
-    const reachesLeader = allKeys.some(
-      ({ leader, direction, path }) => leader && direction !== 'pull' && intersect(path, pattern),
-    )
-    if (reachesLeader && (filter?.limit ?? filter?.ttlMs) !== undefined) {
-      const message = `a limit or ttlMs on '${pattern}' deletes entries at the leader too; to remove them only here, use 'evict' (--evict) on a pushed pattern`
-      warn(pattern, message)
-    }
-  }
 }

@@ -112,18 +112,3 @@ test('the first member to join an emptied registry does not displace the earlier
   await until(() => !ownersOf(both[0]!).includes('early'), 'the owners')
   expect(new Set(ownersOf(both[0]!))).toEqual(new Set(['node-0', 'node-1']))
 })
-
-test('a start reports a Redis that may evict the registry', async () => {
-  await admin.config('SET', 'maxmemory-policy', 'allkeys-lru')
-  try {
-    const cluster = time.cluster({ registry: server.url, slots: SLOTS })
-    clusters.push(cluster)
-    const errors: unknown[] = []
-    cluster.on('error', ({ error }) => errors.push(error))
-    await cluster.start()
-    await until(() => errors.length > 0, 'the error')
-    expect(errors).toMatchObject([{ code: 'SKERRY_REGISTRY_EVICTS' }])
-  } finally {
-    await admin.config('SET', 'maxmemory-policy', 'noeviction')
-  }
-})

@@ -11,7 +11,6 @@ import { KnownMembers } from '../../src/events/server/known-members.ts'
 import { eventMetrics } from '../../src/events/server/metrics.ts'
 import { openEventNode } from '../../src/events/server/node.ts'
 import { resolveServerEvents, type ServerEventsOptions } from '../../src/events/server/options.ts'
-import { tokenOverTls } from '../../src/events/server/plain-token.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -238,19 +237,6 @@ describe('members', () => {
       await known.keep(roster(member('a', { status })))
     expect(write).toHaveBeenCalledTimes(2)
     expect(new KnownMembers(engine).read()).toEqual(roster(member('a')))
-  })
-
-  test('get the peer token only over TLS or loopback, and each other one is warned of once', () => {
-    const logger = spiedLogger()
-    const headers = tokenOverTls(() => ({ authorization: 'token' }), logger)
-    const isShown = (url: string) =>
-      'authorization' in headers({ url, method: 'GET', path: '/', body: '' })
-    const urls = ['https://b.test', 'http://[::1]:1', 'http://b.test', 'http://b.test/again']
-    expect(urls.map(isShown)).toEqual([true, true, false, false])
-    expect(logger.warn).toHaveBeenCalledOnce()
-    for (let n = 0; n < 1024; n++) isShown(`http://n${n}.test`)
-    isShown('http://b.test')
-    expect(logger.warn).toHaveBeenCalledTimes(1026)
   })
 })
 

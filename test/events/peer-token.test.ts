@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { generateKey } from '../../src/events.ts'
 import type { ServerOptions } from '../../src/index.ts'
+import { silent } from '../../src/server/log.ts'
 import { LONG_LEASE_MS } from '../cluster/leases.ts'
 import { directory } from '../server/directory.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
@@ -41,14 +42,11 @@ async function node(options: ServerOptions) {
 }
 
 // 0.0.0.0 leads to this machine, and is no address of loopback: so it stands for one elsewhere.
-test.each<[string, string, ServerOptions, string | undefined]>([
-  ['not to one over plain HTTP', '0.0.0.0', {}, undefined],
+test.each<[string, string, ServerOptions, string]>([
   ['to one on this machine', '127.0.0.1', {}, `Bearer ${TOKEN}`],
   ['to all by a switch', '0.0.0.0', { allowPlainPeerToken: true }, `Bearer ${TOKEN}`],
 ])('the peer token is shown to members: %s', async (_to, address, options, shown) => {
-  const warned: unknown[] = []
-  const logger = { info() {}, error() {}, warn: (fields: object) => void warned.push(fields) }
-  const server = await node({ ...options, logger })
+  const server = await node(options)
   const { asked, port } = await member()
   await server.cluster.join({ id: 'b', address, port })
   await expect.poll(() => server.events.status().peers, PATIENCE).toBe(1)
@@ -56,8 +54,20 @@ test.each<[string, string, ServerOptions, string | undefined]>([
   expect(replicas).toEqual(['a', 'b'])
   const carried = asked.filter(({ url }) => url?.startsWith('/_skerry/events'))
   expect(new Set(carried.map(({ headers }) => headers.authorization))).toEqual(new Set([shown]))
-  const told = shown === undefined ? [{ member: `http://${address}:${port}` }] : []
-  expect(warned).toEqual(told)
+})
+
+test('a member that would get the peer token over plain HTTP is sent no event', async () => {
+  const causes: string[] = []
+  const logger = { ...silent, warn: (_: object, message: string) => void causes.push(message) }
+  const server = await node({ logger })
+  const { asked, port } = await member()
+  await server.cluster.join({ id: 'b', address: '0.0.0.0', port })
+  await expect.poll(() => server.events.status().peers, PATIENCE).toBe(1)
+  await expect(server.events.put(generateKey(), 1, 'ALL')).rejects.toMatchObject({
+    cause: { code: 'SKERRY_PEER_TOKEN_PLAIN' },
+  })
+  await expect.poll(() => causes.join()).toContain('--allow-plain-peer-token')
+  expect(asked.filter(({ headers }) => headers.authorization)).toEqual([])
 })
 
 test('members outside of allowedPeerNetworks are not called', async () => {

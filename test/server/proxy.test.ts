@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { createGunzip } from 'node:zlib'
 import { generate } from 'selfsigned'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { connected } from '../client/connected.ts'
@@ -103,6 +103,7 @@ async function behind(
 ): Promise<Front> {
   const node = await runningNode({
     allowedHosts: [NAME],
+    insecure: true,
     cluster: {},
     events: {},
   })
@@ -162,16 +163,15 @@ async function nginx(path: string, server: string): Promise<ChildProcess> {
   return spawn('nginx', ['-p', path, '-c', file], { stdio: ['ignore', 'ignore', 'inherit'] })
 }
 
-test('a node without tokens warns of an nginx that sends no forwarding headers', async (context) => {
+test('a node without tokens refuses an nginx that sends no forwarding headers', async (context) => {
   if (spawnSync('nginx', ['-v']).status !== 0) return context.skip('nginx is not installed')
-  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  const [{ url }, port] = [await runningNode({ logger }), await freePort()]
+  const { url } = await runningNode()
+  const port = await freePort()
   // This version is the default of Debian's nginx, but not of all releases.
   const location = `location / { proxy_pass ${url}; proxy_http_version 1.0; }`
   const proxy = await nginx(await directory(), `server { listen 127.0.0.1:${port}; ${location} }`)
   onTestFinished(() => kill(proxy))
-  await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/users/*`)).status).toBe(200)
-  expect(logger.warn).toHaveBeenCalledWith({}, expect.stringContaining('no authentication'))
+  await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/users/*`)).status).toBe(403)
 })
 
 test('behind nginx as documented: TLS, a path prefix, WebSockets, gzip with conditions, live streams', async (context) => {

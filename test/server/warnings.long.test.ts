@@ -26,54 +26,6 @@ async function created(options: ServerOptions) {
   return { node, count: (text: string) => warnings.filter((one) => one.includes(text)).length }
 }
 
-test.for<[ServerOptions, number]>([
-  [{ allowedHosts: ['shop.example'] }, 1],
-  [{ allowedHosts: ['*'] }, 1],
-  [{ allowedHosts: ['shop.localhost', '::1'] }, 0],
-  [{ allowedHosts: ['shop.example'], insecure: true }, 0],
-  [{ allowedHosts: ['shop.example'], static: true }, 0],
-])('a node without tokens and with %j warns %i times', async ([options, times]) => {
-  expect((await created(options)).count('no authentication')).toBe(times)
-})
-
-test.for([false, true])('proxied requests warn once, except with tokens: %s', async (hasTokens) => {
-  const { node, count } = await created(hasTokens ? { tokenFile: fileWith('{"tokens":[]}') } : {})
-  await node.listen()
-  await fetch(`${node.url}/healthz`)
-  expect(count('no authentication')).toBe(0)
-  for (const path of ['healthz', 'readyz'])
-    await fetch(`${node.url}/${path}`, { headers: { 'x-forwarded-for': '127.0.0.1' } })
-  expect(count('no authentication')).toBe(hasTokens ? 0 : 1)
-})
-
-test.for(['via', 'x-forwarded-host', 'x-forwarded-proto'])('%s reveals a proxy', async (name) => {
-  const { node, count } = await created({})
-  await node.listen()
-  await fetch(`${node.url}/healthz`, { headers: { [name]: 'any' } })
-  expect(count('no authentication')).toBe(1)
-})
-
-test.for<[ServerOptions, number]>([
-  [{ leader: 'office.example:8800' }, 1],
-  [{ peers: ['ws://a.example', 'http://b.example/state'] }, 2],
-  [{ leader: 'https://office.example' }, 0],
-  [{ leader: 'http://[::1]:8800' }, 0],
-  [{ leader: 'office.example:8800', allowPlainPeerToken: true }, 0],
-])('a peer token with %j warns %i times', async ([options, times]) => {
-  const { count } = await created({ peerTokenFile: fileWith('t'.repeat(32)), ...options })
-  expect(count('unencrypted')).toBe(times)
-})
-
-test.for<[ServerOptions, number]>([
-  [{ leader: '127.0.0.1:1' }, 1],
-  [{ leader: '127.0.0.1:1', keys: ['prices/*'] }, 0],
-  [{ leader: '127.0.0.1:1', keys: [{ path: 'sales/*', local: true }] }, 0],
-  [{}, 0],
-])('a limit on sales with %j warns %i times', async ([options, times]) => {
-  const { count } = await created({ filters: { 'sales/*': { limit: { count: 9 } } }, ...options })
-  expect(count('at the leader too')).toBe(times)
-})
-
 const readAll = { verbs: ['read'], paths: ['visits/*'] }
 const readOwn = { ...readAll, where: { carer: '{sub}' } }
 
@@ -92,16 +44,9 @@ test.for<[string, number, object]>([
   expect(count('does not limit')).toBe(times)
 })
 
-test.for<[Record<string, number>, number]>([
-  [{ '**': 5 }, 1],
-  [{ 'prices/*': 5, 'visits/*': 0 }, 0],
-])('public data with the history %j warns %i times', async ([history, times]) => {
-  const tokenFile = fileWith(JSON.stringify({ tokens: [], anonymous: [readAll] }))
-  expect((await created({ tokenFile, history })).count('covers public paths')).toBe(times)
-})
-
-test('a removed user who is back in the token file causes one warning, also after a stop', async () => {
+test('the id of a removed user with a new password causes one warning, also after a stop', async () => {
   const [ada, sam] = await Promise.all([account('ada'), account('sam')])
+  const [newAda, newSam] = await Promise.all([account('ada'), account('sam')])
   const textOf = (...users: object[]) =>
     JSON.stringify({
       roles: { all: [readAll] },
@@ -117,10 +62,10 @@ test('a removed user who is back in the token file causes one warning, also afte
   const first = await start()
   writeFileSync(tokenFile, textOf())
   await expect.poll(() => first.node.status().people).toBeUndefined()
-  writeFileSync(tokenFile, textOf(ada, { ...sam, id: 'sam-2' }))
+  writeFileSync(tokenFile, textOf(newAda, { ...sam, id: 'sam-2' }))
   await expect.poll(() => first.count('old data: ada;')).toBe(1)
   await first.node.close()
-  writeFileSync(tokenFile, textOf(ada, sam))
+  writeFileSync(tokenFile, textOf(newAda, newSam))
   const second = await start()
   expect([second.count('removed users'), second.count('old data: sam;')]).toEqual([1, 1])
   await second.node.close()

@@ -30,6 +30,7 @@ interface EnrollFlags extends FileFlags {
   readonly key?: string[]
   readonly evict?: string[]
   readonly place?: string
+  readonly allowPlainPeerToken?: true
 }
 
 export function addEnroll(program: Command): void {
@@ -50,6 +51,7 @@ export function addEnroll(program: Command): void {
       collect,
     )
     .option('--place <place>', 'where it is, such as north/depot; users there can sign in at it')
+    .option('--allow-plain-peer-token', 'let it show its token to a leader without TLS')
     .action(enroll)
 }
 
@@ -104,15 +106,19 @@ function withPlaceholdersFilled(flags: EnrollFlags, id: string): EnrollFlags {
 
 /** Builds the follower's configuration, and checks it as its node will. */
 async function checkedConfig(id: string, flags: EnrollFlags) {
-  const { leader, pullKey, pushKey, key, evict, place } = flags
+  const { leader, pullKey, pushKey, key, evict, place, allowPlainPeerToken } = flags
   if ((pullKey ?? pushKey ?? key) === undefined)
     throw skerryError('OPTION_INVALID', 'id', id, 'give it a --pull-key, --push-key or --key')
   const config = {
     ...{ id, leader, peerTokenFile: TOKEN_FILE, pullKey, pushKey, key, evict, waitForSync: true },
     ...(place !== undefined && { peopleFromLeader: true }),
+    allowPlainPeerToken,
   }
   const { resolveOptions } = await import('../../assembly/options.ts')
   resolveOptions(config)
+  const { findPlainRefusal } = await import('../../server/trust/credentials.ts')
+  const refusal = allowPlainPeerToken ? undefined : findPlainRefusal(leader)
+  if (refusal) throw refusal
   return config
 }
 

@@ -56,7 +56,6 @@ export class RedisRegistry implements Registry {
    * notifies the workers, even if it alters nothing itself.
    */
   #hasUncountedChange = false
-  #settingFaults: readonly Error[] = []
 
   constructor(
     options: RedisOptions,
@@ -99,12 +98,13 @@ export class RedisRegistry implements Registry {
       await this.close()
       throw skerryErrorFrom(error, 'REGISTRY_UNAVAILABLE', messageOf(error))
     }
+    const policy = await this.#orUnavailable(() => findEvictingPolicy(this.#client))
+    if (policy !== undefined) throw skerryError('REGISTRY_EVICTS', policy)
     const agreed = Number(await this.#script('skerryOpen', slots))
     if (agreed !== slots) {
       throw skerryError('CLUSTER_MISMATCH', 'the number of slots', agreed, slots)
     }
     this.#slots = slots
-    this.#settingFaults = await this.#orUnavailable(() => evictionFaults(this.#client))
     await this.#orUnavailable(() => subscribe(clients[1], this.#channel))
   }
 
@@ -143,7 +143,7 @@ export class RedisRegistry implements Registry {
     }
     const kept = readStoredTable(table, this.#slots)
     const about = { run: `${run} ${life}`, version: Number(version) }
-    faults.push(...kept.faults, ...this.#settingFaults)
+    faults.push(...kept.faults)
     return { ...about, members, owners: kept.owners, faults }
   }
 
@@ -407,18 +407,18 @@ function changesIn(records: readonly string[]): Change[] | undefined {
   }
 }
 
-/** Returns an error if Redis is configured to evict any key when its memory is full. */
-async function evictionFaults(client: Client): Promise<Error[]> {
+/** Returns the policy of a server that may evict any key when its memory is full. */
+async function findEvictingPolicy(client: Client): Promise<string | undefined> {
   for (const node of mastersOf(client)) {
     try {
       const [, policy = ''] = await node.config('GET', 'maxmemory-policy')
-      if (policy.startsWith('allkeys-')) return [skerryError('REGISTRY_EVICTS', policy)]
+      if (policy.startsWith('allkeys-')) return policy
     } catch (error) {
       // Hosted servers often forbid `CONFIG GET`; the registry works without it.
       if (!isRefusal(error)) throw error
     }
   }
-  return []
+  return undefined
 }
 
 type Script = (...given: (string | number)[]) => Promise<unknown>

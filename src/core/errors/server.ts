@@ -132,9 +132,21 @@ export const serverErrors = {
   },
   HOST_INSECURE: {
     status: 400,
+    message: (opening: string, value: string) =>
+      `${opening} '${excerpt(value)}' without authentication would let in anyone who reaches the node; ` +
+      "leave that out, set 'tokenFile' (--token-file) or 'jwt' (--jwks), or 'insecure' if the network is trusted",
+  },
+  PROXY_REFUSED: {
+    status: 403,
+    message: (sign: string) =>
+      `this request ${sign}, so it comes through a proxy, but the node has no authentication; ` +
+      "set 'tokenFile' (--token-file) or 'jwt' (--jwks), or 'insecure' if the proxy authenticates its callers",
+  },
+  PEER_TOKEN_PLAIN: {
+    status: 400,
     message: (host: string) =>
-      `listening on '${excerpt(host)}' without authentication would let in anyone who reaches it; ` +
-      "listen on 127.0.0.1, set 'tokenFile' (--token-file) or 'jwt' (--jwks), or 'insecure' if the network is trusted",
+      `this node's token would go to '${excerpt(host)}' unencrypted, so anybody on the way could use it; ` +
+      "use https://, or set 'allowPlainPeerToken' (--allow-plain-peer-token) in a network that you trust",
   },
   LISTEN_FAILED: {
     status: 500,

@@ -9,7 +9,6 @@ import { wallMs } from '../log/key.ts'
 import { consumerRoutes } from './consumer-routes.ts'
 import { DatabaseLinks } from './database-links.ts'
 import { diagnoseEvents } from './findings.ts'
-import { tokenOverTls } from './plain-token.ts'
 import { isRegistryAway } from './membership.ts'
 import { eventMetrics } from './metrics.ts'
 import { openEventNode } from './node.ts'
@@ -28,9 +27,9 @@ export async function eventsFeature(
   given: ServerEventsOptions,
 ): Promise<BuiltInFeature> {
   const { env, options, store, headers, accessControl } = context
-  const { logger = silent, secretFile, allowPlainPeerToken } = options
+  const { logger = silent } = options
   const calls = {
-    headers: secretFile || allowPlainPeerToken ? headers : tokenOverTls(headers, logger),
+    headers,
     tls: accessControl.peerTls,
     reach: reachOf(options.allowedPeerNetworks),
   }

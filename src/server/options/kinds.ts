@@ -95,7 +95,16 @@ export function oneOf<const T extends string>(placeholder: string, all: readonly
 }
 
 export const file = text('<file>', 'the path of a file')
-export const directory = text('<dir>', 'the path of a directory')
+const anyDirectory = text('<dir>', 'the path of a directory')
+
+const TILDE =
+  "only a shell expands '~'; write the path in full, or begin it with ./~ for a directory of that name"
+
+export const directory: typeof anyDirectory = {
+  ...anyDirectory,
+  read: (name, given) =>
+    anyDirectory.read(name, given).startsWith('~') ? invalid(name, given, TILDE) : given,
+}
 
 /** The option type for a path, a glob or `**`. A bad value throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */
 export const pattern = text('<path>', 'a path or glob', (given) => {

@@ -2,7 +2,6 @@ import { skerryError } from '../../core/errors.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Filter, Filters } from '../../state/rules/filters.ts'
 import type { HistoryCounts } from '../../state/rules/history-retention.ts'
-import { isLoopback } from '../access/host.ts'
 import { withoutBrackets } from './addresses.ts'
 import { evictionAges } from './evict.ts'
 import { type KeyOptions, nativeKeys, pulledKeys, type ResolvedKey, resolveKeys } from './keys.ts'
@@ -16,6 +15,7 @@ import {
   type Table,
 } from './option.ts'
 import type { coreOptions } from './table.ts'
+import { assertNotExposed, assertProtectionsApply, assertRetentionStaysHere } from './unsafe.ts'
 
 /** The definitions of all node options, by name. Features add their options to this interface. */
 export interface OptionTable extends Readonly<typeof coreOptions> {}
@@ -88,11 +88,13 @@ function withoutEmptyLeader(options: ServerConfig): ServerConfig {
  * @throws SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE
  */
 export function combineOptions(options: AllOptions): ResolvedOptions {
-  const { insecure, authenticates, tls, tlsClientCa: ca } = options
+  const { tls, tlsClientCa: ca } = options
   const host = withoutBrackets(options.host)
-  if (!insecure && !authenticates && !isLoopback(host)) throw skerryError('HOST_INSECURE', host)
+  assertNotExposed(options, host)
+  assertProtectionsApply(options)
   const [leader, ...otherLeaders] = options.leader ?? []
   const allKeys = resolveKeys(options.keys, leader)
+  assertRetentionStaysHere(options.filters, allKeys)
   return Object.freeze({
     ...options,
     host,

@@ -73,7 +73,7 @@ const basics = group('General', {
   },
   insecure: {
     kind: toggle,
-    text: 'Allow an address that others can reach, although nobody has to authenticate.',
+    text: 'Allow an address or a proxy that others can reach, although nobody has to authenticate.',
     default: false,
   },
   logger: {
@@ -239,7 +239,7 @@ const data = group('Data', {
   },
   openRead: {
     kind: list(pattern),
-    text: 'Path or glob that a static node serves to read only. Without `--static` it has no effect, and the log warns.',
+    text: 'Path or glob that a static node serves to read only. Needs `--static`.',
     default: [],
   },
 })

@@ -1,4 +1,9 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { httpUrl } from '../../core/address.ts'
+import { skerryError } from '../../core/errors.ts'
+import { warningOnce } from '../../core/warning-once.ts'
+import { warnProcess } from '../log.ts'
+import { isLocalHost } from '../access/host.ts'
 import type { ClusterSecrets } from './secrets.ts'
 import { readSecretFile } from '../access/secret-file.ts'
 import { calledAddress } from './names.ts'
@@ -14,21 +19,46 @@ export interface PeerRequest {
   readonly body?: string | undefined
 }
 
-/** Makes the credential headers of a request to another node. */
+/**
+ * Makes the credential headers of a request to another node.
+ * @throws SKERRY_PEER_TOKEN_PLAIN
+ */
 export type PeerHeaders = (request: PeerRequest) => Readonly<Record<string, string>>
 
 export interface CredentialOptions {
   readonly tokenFile: string | undefined
   readonly secrets: ClusterSecrets | undefined
+  /** True if the token may go to another machine without TLS. */
+  readonly allowPlain?: boolean
+  /** Gets each refusal to send it once, since a request for an event fails without naming its cause. */
+  readonly warn?: (message: string) => void
 }
 
 /** The cache lifetime of the token for requests to other nodes. After it, the token file is read again. */
 const KEPT_MS = 5_000
 
 /** Signs requests to other nodes with the cluster secret, or else sends the token, if there is one. */
-export function peerHeaders(env: Env, { tokenFile, secrets }: CredentialOptions): PeerHeaders {
+export function peerHeaders(env: Env, options: CredentialOptions): PeerHeaders {
+  const { tokenFile, secrets, allowPlain, warn = warnProcess } = options
   if (secrets !== undefined) return signatures(env, secrets)
-  return tokenFile === undefined ? () => ({}) : tokens(env, tokenFile)
+  if (tokenFile === undefined) return () => ({})
+  const headersFor = tokens(env, tokenFile)
+  if (allowPlain) return headersFor
+  const warnOnce = warningOnce(warn)
+  return (request) => {
+    const refusal = findPlainRefusal(request.url)
+    if (refusal === undefined) return headersFor(request)
+    warnOnce(refusal.message)
+    throw refusal
+  }
+}
+
+/** Returns the error for sending the token to this address, unless nobody can listen on the way. */
+export function findPlainRefusal(address: string): Error | undefined {
+  const { protocol, host } = new URL(httpUrl(address) ?? address)
+  return protocol === 'https:' || isLocalHost(host)
+    ? undefined
+    : skerryError('PEER_TOKEN_PLAIN', host)
 }
 
 function signatures(env: Env, secrets: ClusterSecrets): PeerHeaders {

@@ -61,8 +61,6 @@ export class BackupSchedule {
     const series = await BackupSeries.open(context, options)
     const [{ data, logger }, { dir, encryptionWarning }] = [context.options, series]
     if (encryptionWarning) warnOperator(logger, {}, encryptionWarning)
-    if (options.dir.startsWith('~'))
-      warnOperator(logger, { dir }, `only a shell expands '~', so the backups go to ${dir}`)
     if (data !== undefined && (await isInside(data, dir)))
       warnOperator(
         logger,
