@@ -12,17 +12,18 @@ import type { ActionWrite, MisspeltIn } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
 
 /** A schema of zod, valibot or another library that follows Standard Schema, or else a JSON Schema. */
-type ArgsSchema<Args> =
-  | { readonly '~standard': Standard<Args> }
+type ArgsSchema<Args, Parsed> =
+  | { readonly '~standard': Standard<Args, Parsed> }
   | { readonly '~standard'?: never; readonly [keyword: string]: unknown }
 
-interface Standard<Args> {
+interface Standard<Args, Parsed> {
   readonly vendor: string
-  readonly types?: { readonly input: Args } | undefined
+  readonly types?: { readonly input: Args; readonly output: Parsed } | undefined
   readonly validate: (value: unknown) => Outcome | Promise<Outcome>
 }
 
 interface Outcome {
+  readonly value?: unknown
   readonly issues?: readonly StandardIssue[] | undefined
 }
 
@@ -32,20 +33,24 @@ type WriteOf<Paths> = unknown extends Paths
   ? Pick<Draft, 'op' | 'path' | 'data'>
   : ActionWrite<Paths>
 
-/** A function that the app and the node share. `Paths` maps paths and globs to the types of their data. */
-export interface Action<Args, Paths = unknown> extends Definition<
+/**
+ * A function that the app and the node share. `Paths` maps paths and globs to the types of their data, and `Parsed` is
+ * what its schema makes of the arguments.
+ */
+export interface Action<Args, Paths = unknown, Parsed = Args> extends Definition<
   Args,
+  Parsed,
   Paths,
   readonly WriteOf<Paths>[]
 > {}
 
-interface Definition<Args, Paths, Writes> {
-  /** Checks the arguments, and gives them their type. Its defaults and transforms change nothing. */
-  readonly schema?: ArgsSchema<Args>
+interface Definition<Args, Parsed, Paths, Writes> {
+  /** Checks the arguments, and gives them their type. `run` gets its output, with defaults and transforms. */
+  readonly schema?: ArgsSchema<Args, Parsed>
   /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
   readonly run: (
     read: unknown extends Paths ? Reads : TypedReads<Paths>,
-    args: Args,
+    args: Parsed,
     call: ActionCall,
   ) => Writes | Promise<Writes>
 }
@@ -62,9 +67,14 @@ interface Definition<Args, Paths, Writes> {
  * })
  */
 export function defineAction<Paths = unknown>() {
-  return <Args, Writes extends readonly WriteOf<Paths>[] = readonly WriteOf<Paths>[]>(
-    action: Definition<Args, Paths, Writes> & NoInfer<Without<MisspeltIn<Paths, Writes[number]>>>,
-  ): Action<Args, Paths> => action
+  return <
+    Parsed,
+    Args = Parsed,
+    Writes extends readonly WriteOf<Paths>[] = readonly WriteOf<Paths>[],
+  >(
+    action: Definition<Args, Parsed, Paths, Writes> &
+      NoInfer<Without<MisspeltIn<Paths, Writes[number]>>>,
+  ): Action<Args, Paths, Parsed> => action
 }
 
 /**
@@ -73,10 +83,10 @@ export function defineAction<Paths = unknown>() {
  * @param glob where the call is stored, such as `book/*`
  * @throws SKERRY_ACTION_REFUSED, SKERRY_ACTION_FAILED, the action's own error, and what a push throws
  */
-export async function runAction<Args, Paths>(
+export async function runAction<Args, Paths, Parsed = Args>(
   client: Pick<Client, 'sync' | 'currentUser'>,
   glob: string,
-  action: Action<Args, Paths>,
+  action: Action<Args, Paths, Parsed>,
   args: NoInfer<Args>,
 ): Promise<Written> {
   const untyped = client as Client & { readonly [DEVICE_READS]?: DeviceReads }
@@ -88,12 +98,12 @@ export async function runAction<Args, Paths>(
   let guess: Draft[] = []
   if (device) {
     const user = client.currentUser()
-    assertFits(action.schema, JSON.parse(json))
+    const parsed = parseArguments(action.schema, JSON.parse(json))
     await device.opened()
     guess = await guessOf(untyped, device, (read) => {
       const principal = client.sync.state.principal || undefined
       const call = { parent: parentOf(glob), principal, refuse }
-      return (action as Action<unknown>).run(read, JSON.parse(json), call)
+      return (action as Action<unknown>).run(read, parsed, call)
     })
     if (user.state === 'ended') throw clientError('USER_CHANGED')
   }
@@ -107,9 +117,12 @@ function refuse(why: string): never {
 }
 
 /** Only the node can check a JSON Schema. */
-function assertFits(schema: ArgsSchema<unknown> | undefined, args: unknown): void {
-  const issues = (schema?.['~standard']?.validate(args) as Outcome | undefined)?.issues
-  if (!issues?.[0]) return
+function parseArguments(schema: ArgsSchema<unknown, unknown> | undefined, args: unknown): unknown {
+  const outcome = schema?.['~standard']?.validate(args) as Outcome | undefined
+  const issues = outcome?.issues
+  // A JSON Schema that zod has made has `~standard` too, but the node does not apply its defaults.
+  if (!issues?.[0])
+    return outcome && 'value' in outcome && !('$schema' in schema!) ? outcome.value : args
   const message = `the arguments don't fit the action's schema: ${issues[0].message}`
   throw new ClientError({
     code: 'SKERRY_SCHEMA_VIOLATED',

@@ -285,7 +285,6 @@ test.each([
   ['write', 'returned a value that is not an object', () => true],
   ['write', 'returned a value that is not an object', (path: string) => path],
   ['write', 'returned false or an Error', () => new Error('secret')],
-  ['write', 'changed the data', (_: string, data: { kind?: string }) => void delete data.kind],
   ['delete', 'returned false', () => false],
 ])('a %s filter that %s refuses the request', async (hook, _words, run) => {
   const { state } = await filledNode({ filters: { 'notes/*': { [hook]: run } } })

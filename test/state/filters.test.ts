@@ -7,7 +7,7 @@ import { Rules, type StateVerb } from '../../src/state/rules/rules.ts'
 import { Schema } from '../../src/state/rules/schema.ts'
 import type { State } from '../../src/state/state.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { code, outcomeOf, pathsOf, scene, type SceneOptions } from './scene.ts'
+import { findFault, code, outcomeOf, pathsOf, scene, type SceneOptions } from './scene.ts'
 
 test.each<unknown>([
   null,
@@ -239,5 +239,8 @@ test.each<[object, string, string | undefined]>([
   [{ uniqueItems: true }, '[{"a":1,"b":2},{"a:1,b":2},[1,2],["1,2"]]', undefined],
 ])('the schema %j says of %s: %s', (schema, data, fault) => {
   const checker = new Schema('it', schema as Record<string, unknown>)
-  expect([checker.faultOf(data), checker.faultOf(data.padEnd(40_000))]).toEqual([fault, fault])
+  expect([findFault(checker, data), findFault(checker, data.padEnd(40_000))]).toEqual([
+    fault,
+    fault,
+  ])
 })

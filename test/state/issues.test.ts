@@ -265,7 +265,7 @@ describe('hidden fields', () => {
 
   test('nor does that of an undo', async () => {
     const { values, validate } = await withStored(stored, { read })
-    validate.mockReturnValueOnce({} as never)
+    validate.mockImplementationOnce((value) => ({ value }) as never)
     const { version } = await values.patch('a', { pin: null })
     const { issues, message } = await errorOf(values.undo('a', version))
     expect(issues).toEqual([])

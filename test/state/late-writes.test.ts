@@ -24,6 +24,7 @@ async function open() {
   const { logger, lines } = logbook()
   const clock = new SkippingClock()
   const { state } = await runningNode({ filters, logger }, clock.env)
+  const results: unknown[] = []
   /** Stores `first`, patches it by `newer`, and then delivers a write from between the two. */
   async function merge(
     path: string,
@@ -33,13 +34,14 @@ async function open() {
     const { created } = await state.set(path, steps.first)
     clock.skip(1000)
     await state.patch(path, steps.newer)
-    await state.text.deliver(CLIENT, [
+    const [result] = await state.text.deliver(CLIENT, [
       { kind, path, data: JSON.stringify(steps.late), stamp: created + 1n },
     ])
+    results.push(result)
     return (await state.get(path))!.data
   }
   const warnings = () => lines.flatMap(([level, message]) => (level === 'warn' ? message : []))
-  return { merge, warnings, clock }
+  return { merge, warnings, clock, results }
 }
 
 test('a late patch that leaves a computed field stale is stored, and logged once a minute for each filter', async () => {
@@ -47,27 +49,21 @@ test('a late patch that leaves a computed field stale is stored, and logged once
   const steps = { first: { days: 1, rate: 10 }, late: { days: 3 }, newer: { rate: 20 } }
   expect(await merge('lines/1', steps)).toEqual({ days: 3, rate: 20, total: 20 })
   await merge('lines/2', steps)
-  await merge('bookings/1', {
-    first: { from: 1, to: 9 },
-    late: { from: 7, to: 12 },
-    newer: { to: 3 },
-  })
   clock.skip(60_000)
   await merge('lines/3', steps)
   expect(warnings()).toEqual([
     containing("'lines/1' now differs from what its write filter"),
-    containing("'bookings/1' now breaks its schema"),
     containing("'lines/3'"),
   ])
 })
 
 test.each(['patch', 'set'] as const)(
-  'a late %s that breaks the schema is stored, and logged',
+  'a late %s whose merge breaks the schema is refused',
   async (kind) => {
-    const { merge, warnings } = await open()
+    const { merge, results } = await open()
     const steps = { first: { from: 1, to: 9 }, late: { from: 7, to: 12 }, newer: { to: 3 } }
-    expect(await merge('bookings/1', steps, kind)).toEqual({ from: 7, to: 3 })
-    expect(warnings()).toEqual([containing("'bookings/1' now breaks its schema")])
+    expect(await merge('bookings/1', steps, kind)).toEqual({ from: 1, to: 3 })
+    expect(results).toMatchObject([{ code: 'SKERRY_SCHEMA_VIOLATED', issues: [{ path: [] }] }])
   },
 )
 

@@ -2,7 +2,7 @@ import { onTestFinished, vi } from 'vitest'
 import type { HookFailure } from '../../src/state/hooks.ts'
 import type { StateOptions } from '../../src/state/options.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
-import { loadValidators } from '../../src/state/rules/schema.ts'
+import { loadValidators, type Schema } from '../../src/state/rules/schema.ts'
 import { State } from '../../src/state/state.ts'
 import { ValueState } from '../../src/state/values.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -64,5 +64,15 @@ export async function outcomeOf(act: () => unknown): Promise<string> {
     return 'ok'
   } catch (error) {
     return (error as { code?: string }).code?.replace('SKERRY_', '') ?? String(error)
+  }
+}
+
+/** Describes the first way in which JSON text violates a schema; undefined if it fits. */
+export function findFault(schema: Schema, text: string): string | undefined {
+  try {
+    schema.check('a', text)
+    return undefined
+  } catch (error) {
+    return (error as Error).message.split('its schema: ')[1]
   }
 }

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import type { Filter } from '../../src/index.ts'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
 import { runningNode } from '../server/running.ts'
+import { findFault } from './scene.ts'
 
 await loadValidators()
 
@@ -24,8 +25,8 @@ test.each<[string, Required<Filter>['schema']]>([
   ['valibot', v.object({ user: v.strictObject({ email: v.string() }) })],
 ])('%s reports a forbidden field by name', (_, given) => {
   const schema = new Schema('schema', given)
-  expect(schema.faultOf('{"user":{"email":"a"}}')).toBeUndefined()
-  expect(schema.faultOf('{"user":{"email":"a","emial":"a"}}')).toMatch(/'\/user.*emial/)
+  expect(findFault(schema, '{"user":{"email":"a"}}')).toBeUndefined()
+  expect(findFault(schema, '{"user":{"email":"a","emial":"a"}}')).toMatch(/'\/user.*emial/)
 })
 
 test('a schema check that throws or is asynchronous refuses the write', () => {
@@ -33,17 +34,17 @@ test('a schema check that throws or is asynchronous refuses the write', () => {
     throw new Error('broken')
   }
   for (const schema of [z.any().refine(async () => true), z.any().refine(fail), v.custom(fail)])
-    expect(new Schema('schema', schema).faultOf('1')).toContain('a check of the schema')
+    expect(findFault(new Schema('schema', schema), '1')).toContain('a check of the schema')
   expect(() => new Schema('schema', { $async: true })).toThrow('$async')
 })
 
-test('a node checks writes by a Standard Schema, also one that is a function, and stores them as they came', async () => {
+test('a node checks writes by a Standard Schema, also one that is a function', async () => {
   const stock = z.object({ left: z.number().min(0), shelf: z.string().default('A') })
   const schema = Object.assign(() => undefined, { '~standard': stock['~standard'] })
   const { state } = await runningNode({ filters: { 'stock/*': { schema } } })
   await state.set('stock/lamp', { left: 1 })
   await expect(state.patch('stock/lamp', { left: -1 })).rejects.toThrow("its schema: '/left'")
-  expect((await state.get('stock/lamp'))!.data).toEqual({ left: 1 })
+  expect((await state.get('stock/lamp'))!.data).toEqual({ left: 1, shelf: 'A' })
   expect(state.text.filters()[0]!.schema).toEqual({ description: 'checked by zod' })
 })
 
@@ -51,8 +52,8 @@ test.each([undefined, 'http://json-schema.org/draft-07/schema#'])(
   'each schema of the draft %s is checked, and is independent of others with its $id',
   ($schema) => {
     const schemaOf = (minLength: number) => new Schema('it', { $schema, $id: 'name', minLength })
-    expect(schemaOf(1).faultOf('"a"')).toBeUndefined()
+    expect(findFault(schemaOf(1), '"a"')).toBeUndefined()
     expect(() => schemaOf(-1)).toThrow('minLength must be >= 0')
-    expect(schemaOf(2).faultOf('"a"')).toContain('fewer than 2')
+    expect(findFault(schemaOf(2), '"a"')).toContain('fewer than 2')
   },
 )

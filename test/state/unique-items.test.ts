@@ -1,5 +1,6 @@
 import { beforeAll, expect, test } from 'vitest'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
+import { findFault } from './scene.ts'
 
 beforeAll(loadValidators)
 
@@ -13,7 +14,7 @@ test.each([
 ])('a schema with uniqueItems finds that the elements of %s differ: %s', (data, isUnique) => {
   for (const $schema of [undefined, 'http://json-schema.org/draft-07/schema#']) {
     const schema = new Schema('it', { ...($schema && { $schema }), uniqueItems: true })
-    expect(schema.faultOf(data)).toBe(
+    expect(findFault(schema, data)).toBe(
       isUnique ? undefined : 'the data must NOT have duplicate items',
     )
   }

@@ -7,8 +7,9 @@ import { lastWriteBeforeMigration } from './migration/derived.ts'
 import { assignmentsIn } from './reading.ts'
 import type { Edit } from './rule/addition.ts'
 import { leavesOf } from './rule/changes.ts'
-import { type AdditionRow, authorOf } from './rule/ledger.ts'
+import { type AdditionRow, authorOf, NO_LEDGER, union } from './rule/ledger.ts'
 import { wayTo } from './rule/tree.ts'
+import { withoutAdditions } from './rule/version.ts'
 import {
   countedKeys,
   isRevert,
@@ -89,6 +90,13 @@ export function foreignRowsIn(entry: Entry, nodeId: string): (AdditionRow & Time
 export function hasAdditionAcceptedAfter(entry: Entry, stamp: bigint): boolean {
   const { rows } = ledgerIn(versionIn(entry).pages)
   return rows.some((row) => row.stamp <= stamp && row.serial > stamp)
+}
+
+/** Returns an entry's data without the additions that are dated after `stamp`. */
+export function dropAdditionsAfter(entry: Entry, stamp: bigint): string {
+  if (entry.members === undefined) return entry.data!
+  const ledger = union(ledgerIn(versionIn(entry).pages), NO_LEDGER, () => stamp)
+  return withoutAdditions({ object: entry.data!, ledger }).text
 }
 
 /** A device's write to a counter, whose effect depends on its order with other writes. */

@@ -18,8 +18,7 @@ const REJECTIONS = ['SKERRY_FILTER_REFUSED', 'SKERRY_SCHEMA_VIOLATED', 'SKERRY_V
 
 interface StoredCall {
   readonly path: string
-  /** The arguments as JSON text. */
-  readonly data: string
+  readonly args: unknown
   readonly by: Writer | undefined
 }
 
@@ -29,7 +28,7 @@ interface StoredCall {
  */
 export async function effectsOf(
   action: AnyAction,
-  { path, data, by }: StoredCall,
+  { path, args, by }: StoredCall,
   read: Reads,
   { env }: { readonly env: Env },
 ): Promise<WriteRequest[]> {
@@ -41,7 +40,7 @@ export async function effectsOf(
     },
   }
   try {
-    const writes = await inTime(env, async () => action.run(read, JSON.parse(data), call))
+    const writes = await inTime(env, async () => action.run(read, args, call))
     const requests = returnedRequests(writes)
     // An id of `*` in the arguments would delete all entries.
     if (requests.some(isGlobDelete))

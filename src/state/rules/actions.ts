@@ -12,7 +12,7 @@ type Unchecked = any
 
 /** An action with any arguments and paths. `defineAction` of `skerry/client` makes one whose types are checked. */
 export interface AnyAction {
-  /** A JSON Schema or a Standard Schema that the arguments must fit. It only checks. */
+  /** A JSON Schema or a Standard Schema that the arguments must fit. `run` gets the output of the latter. */
   readonly schema?: Filter['schema']
   /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
   readonly run: (

@@ -48,7 +48,7 @@ export interface Filter<T = any> {
    * paths from the `read`, `readList`, `write` and `delete` functions of broader patterns.
    */
   readonly open?: boolean
-  /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
+  /** Checks or changes the data of a write. Returns the data to store, nothing to store `data`, or false to refuse. */
   readonly write?: (path: string, data: T, context: WriteFilterContext<T>) => unknown
   /** Called with the written path once the write is durable. */
   readonly afterWrite?: (path: string) => unknown
@@ -63,11 +63,11 @@ export interface Filter<T = any> {
     path: string,
     entries: StateEntry<T>[],
   ) => readonly { readonly path: string; readonly data: unknown }[]
-  /** Called before an entry is deleted; throwing prevents that. */
+  /** Called before an entry is deleted; throwing or returning false prevents that. */
   readonly delete?: (path: string, context: WriteContext) => unknown
   /**
    * A JSON Schema (2020-12 or draft-07) or a synchronous Standard Schema (zod, valibot) that data must fit when it is
-   * written. It only checks: defaults and transforms change nothing.
+   * written. The output of a Standard Schema is stored, and a field that it drops is refused.
    */
   readonly schema?: StandardSchema | Readonly<Record<string, unknown>>
   /** True refuses to store entries here. The permission to write then serves only to be seen in a room. */

@@ -1,14 +1,12 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { isSame } from '../../core/merge/merge.ts'
-import { refusalMistake, writeFilterMistake } from '../../core/mistakes/filters.ts'
-import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import type { StateEntry } from '../../core/value.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { type Actions, ActionTable } from './actions.ts'
+import { assertAllowed, chooseData } from './answers.ts'
 import { printLike } from './exact.ts'
 import { type Filters, valueOf } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
@@ -17,7 +15,7 @@ import { ReadFilter } from './read-filter.ts'
 import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
-import { schemaError } from './violation.ts'
+import type { OutputOptions } from './output.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */
 export type StateVerb = 'read' | 'write' | 'delete'
@@ -44,12 +42,17 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** An entry that a late write has left in a state that its filter has not seen. */
+/** An entry that a late write has left in a state that its write filter has not seen. */
 export interface UncheckedMerge {
   readonly path: string
   readonly pattern: string
-  /** `schema` if the entry breaks it; `write` if the entry differs from what that filter has returned. */
-  readonly part: 'schema' | 'write'
+}
+
+export interface WriteRuleOptions extends OutputOptions {
+  /** The entry that the write replaces. */
+  readonly before?: Entry | undefined
+  /** True for data from the history, which the schema checks but does not convert. */
+  readonly isRestored?: boolean | undefined
 }
 
 export interface RulesOptions {
@@ -146,15 +149,22 @@ export class Rules {
   }
 
   /**
-   * Runs the user's write filter and the schema check on `data`. Returns the JSON text to store.
-   * @param before the entry that the write replaces
+   * Passes `data` through the user's write filter and schema. Returns the JSON text to store.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  write(path: string, data: string, by: Writer | undefined, before?: Entry): string {
+  write(path: string, data: string, by: Writer | undefined, options: WriteRuleOptions): string {
     if (this.#rules.length === 0) return data
-    const text = this.#filtered(path, data, by, { before })
-    this.#assertSchema(path, text)
-    return text
+    const { before, isRestored, isPatch, steps } = options
+    const text = this.filter(path, data, by, { before })
+    if (isRestored) {
+      this.assertSchema(path, text)
+      return text
+    }
+    const stored = before?.data ?? undefined
+    return (
+      this.#schemaOf(path)?.convert(path, text, { stored, unfiltered: data, isPatch, steps }) ??
+      text
+    )
   }
 
   /**
@@ -162,30 +172,20 @@ export class Rules {
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
   checkRecovered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
-    const text = this.#filtered(path, data, by, { before, recovery: true })
-    this.#assertSchema(path, data)
+    const text = this.filter(path, data, by, { before, recovery: true })
+    this.assertSchema(path, data)
     return text
   }
 
-  /**
-   * Reports a stored merge that the filter has not seen, and changes nothing. A filter gets a late write as if all its
-   * fields had won.
-   * @param accepted the JSON text that {@link write} has returned for that write
-   */
-  checkMerged(path: string, accepted: string, merged: string): void {
-    if (isSame(accepted, merged, merged)) return
-    const report = (part: UncheckedMerge['part']) =>
-      this.#mergedUnchecked?.({ path, pattern: this.#of(part).of(path)!.pattern, part })
-    // The write is committed, so a schema that throws must not fail it.
-    this.#hooks.notify('schema', path, () => {
-      if (this.#schemaOf(path)?.faultOf(merged) !== undefined) report('schema')
-      else if (this.filtersWrites(path)) report('write')
-    })
+  /** Reports a stored merge that differs from what the write filter has returned for its late write. */
+  reportMerge(path: string): void {
+    const rule = this.#of('write').of(path)
+    if (rule?.filter.write !== undefined) this.#mergedUnchecked?.({ path, pattern: rule.pattern })
   }
 
-  #assertSchema(path: string, text: string): void {
-    const violation = this.#schemaOf(path)?.violationOf(text)
-    if (violation) throw schemaError(path, text, violation)
+  /** @throws SKERRY_SCHEMA_VIOLATED */
+  assertSchema(path: string, text: string): void {
+    this.#schemaOf(path)?.check(path, text)
   }
 
   filtersWrites(path: string): boolean {
@@ -203,7 +203,11 @@ export class Rules {
     return this.#of('presenceOnly').of(path)?.filter.presenceOnly === true
   }
 
-  #filtered(
+  /**
+   * Runs only the user's write filter. Returns the JSON text that it makes of `data`.
+   * @throws SKERRY_FILTER_REFUSED
+   */
+  filter(
     path: string,
     data: string,
     by: Writer | undefined,
@@ -230,16 +234,7 @@ export class Rules {
     }
     if (recovery) Object.assign(context, { recovery })
     const answer = this.#hooks.call('write', path, () => write(path, value, context))
-    this.#reportMistake('write', rule.pattern, path, writeFilterMistake(data, value, answer))
-    return answer === undefined
-      ? data
-      : this.#hooks.call('write', path, () => printLike(data, answer))
-  }
-
-  /** This fails like the filter itself, so that devices retry once the filter is corrected. */
-  #reportMistake(hook: Kind, pattern: string, path: string, mistake: string | undefined): void {
-    if (mistake === undefined) return
-    this.#hooks.call(hook, path, () => refuseMistake(`filters['${pattern}'].${hook} ${mistake}`))
+    return this.#hooks.call('write', path, () => printLike(data, chooseData(value, answer)))
   }
 
   /** Returns the schema that writes to a path must fit, for display; undefined if there is none. */
@@ -263,7 +258,7 @@ export class Rules {
     const answer = this.#hooks.call('delete', path, () =>
       rule.filter.delete?.(path, { principal: principalName(by) }),
     )
-    this.#reportMistake('delete', rule.pattern, path, refusalMistake(answer))
+    this.#hooks.call('delete', path, () => assertAllowed(answer))
   }
 
   /**
@@ -298,7 +293,9 @@ export class Rules {
   async #beforeRead(pattern: string): Promise<void> {
     for (const { pattern: other, filter } of this.#of('beforeRead').all) {
       if (intersect(other, pattern) === undefined) continue
-      await this.#hooks.callAsync('beforeRead', pattern, () => filter.beforeRead!(pattern))
+      await this.#hooks.callAsync('beforeRead', pattern, async () =>
+        assertAllowed(await filter.beforeRead!(pattern)),
+      )
       // One hook applies to a path, but a glob may overlap several.
       if (covers(other, pattern)) return
     }

@@ -1,10 +1,19 @@
 import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { isEqual } from '../../core/isolated.ts'
+import { isRecord } from '../../core/value.ts'
 import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
 import { hasAlternatives } from './ajv-unions.ts'
-import { isStandardSchema, standardViolationOf, type StandardSchema } from './standard-schema.ts'
-import { fieldAt, stepTo, type Violation } from './violation.ts'
+import { type Converted, type Field, MISSING, type OutputOptions, OutputPrinter } from './output.ts'
+import {
+  blameSchema,
+  checkByStandard,
+  isStandardSchema,
+  type StandardSchema,
+  type Verdict,
+} from './standard-schema.ts'
+import { fieldAt, schemaError, stepTo, valueAt, type Violation } from './violation.ts'
 
 const OPTIONS: Options = {
   strict: true,
@@ -57,31 +66,112 @@ type Draft = '07' | '2020-12'
 
 type JsonSchema = Readonly<Record<string, unknown>>
 
-/** Returns undefined if the value fits the schema. */
-type Check = (value: unknown) => Violation | undefined
+type Check = (value: unknown) => Verdict
 
 /** A JSON Schema or a Standard Schema, ready to check data. */
 export class Schema {
   readonly #check: Check
+  readonly #converts: boolean
 
   /**
    * @param name the label of this schema in error messages
    * @throws SKERRY_OPTION_INVALID if `schema` is not valid
    */
   constructor(name: string, schema: JsonSchema | StandardSchema) {
+    this.#converts = isStandardSchema(schema)
     this.#check = isStandardSchema(schema)
-      ? (value) => standardViolationOf(value, schema)
+      ? (value) => checkByStandard(value, schema)
       : compiled(name, schema)
   }
 
-  /** Checks the JSON text `data`; undefined if it fits. */
-  violationOf(data: string): Violation | undefined {
-    return this.#check(JSON.parse(data))
+  /**
+   * Checks JSON text, and returns the value that the schema makes of it.
+   * @throws SKERRY_SCHEMA_VIOLATED
+   */
+  check(path: string, text: string): unknown {
+    const { violation, output } = this.#check(JSON.parse(text))
+    if (violation) throw schemaError(path, text, violation)
+    return output
   }
 
-  /** Describes the first way in which the JSON text `data` violates the schema; undefined if it fits. */
-  faultOf(data: string): string | undefined {
-    return this.violationOf(data)?.fault
+  /**
+   * Checks the arguments of an action, and returns the value that its function gets.
+   * @throws SKERRY_SCHEMA_VIOLATED, also for a field that the schema drops
+   */
+  parse(path: string, text: string, options: OutputOptions): unknown {
+    const output = this.check(path, text)
+    if (this.#converts) this.#print(path, text, output, options)
+    return output
+  }
+
+  /**
+   * Checks the data of a write, and returns the JSON text to store.
+   * @throws SKERRY_SCHEMA_VIOLATED, also for a field that the write changes and the schema drops
+   */
+  convert(path: string, text: string, options: ConversionOptions): string {
+    const output = this.check(path, text)
+    const printed = this.#converts ? this.#print(path, text, output, options) : text
+    if (printed === text) return text
+    // Such an entry would refuse each later patch.
+    if (printed === undefined || this.#check(JSON.parse(printed)).violation) {
+      const fault =
+        'the schema refuses its own output as JSON; transform the data in the write filter instead'
+      throw schemaError(path, text, blameSchema(fault).violation!)
+    }
+    return printed
+  }
+
+  #print(path: string, text: string, output: unknown, options: ConversionOptions) {
+    const input: unknown = JSON.parse(text)
+    if (isEqual(input, output)) return text
+    const printer = new OutputPrinter(options)
+    const written = { input: normalize(input), output: normalize(output) }
+    const printed = printer.print(text, written, this.#convertStored(options.stored))
+    if (written.output === undefined) return undefined
+    const sent = omitFiltered(printer.dropped, input, options.unfiltered)
+    if (sent.length > 0) throw schemaError(path, text, blameFields(sent))
+    return printed
+  }
+
+  #convertStored(text: string | undefined): Converted {
+    if (text === undefined) return MISSING
+    const { output } = this.#check(JSON.parse(text))
+    return { input: normalize(JSON.parse(text)), output: normalize(output) }
+  }
+}
+
+export interface ConversionOptions extends OutputOptions {
+  /** The JSON text that the write replaces. */
+  readonly stored?: string | undefined
+  /** The JSON text of the write before the write filter. */
+  readonly unfiltered?: string
+}
+
+/** Returns a value as it is after a round trip through JSON. A BigInt becomes a text. */
+function normalize(value: unknown): unknown {
+  const replace = (_name: string, part: unknown) => (typeof part === 'bigint' ? String(part) : part)
+  const text = JSON.stringify(value, replace) as string | undefined
+  return text === undefined ? undefined : JSON.parse(text)
+}
+
+/** Leaves out the fields that the write filter has set, such as an author. Those within data that it has moved stay. */
+function omitFiltered(fields: Field[], input: unknown, unfiltered: string | undefined): Field[] {
+  if (unfiltered === undefined || fields.length === 0) return fields
+  const sent: unknown = JSON.parse(unfiltered)
+  return fields.filter(
+    (field) =>
+      field.some((name) => typeof name === 'number') ||
+      !isRecord(valueAt(sent, field.slice(0, -1))) ||
+      isEqual(valueAt(sent, field), valueAt(input, field)),
+  )
+}
+
+function blameFields(fields: readonly Field[]): Violation {
+  const field = fields[0]!
+  return {
+    fault: `${fieldAt(field.map(stepTo).join(''))} is not allowed`,
+    field,
+    issues: () => fields.map((path) => ({ path, message: 'is not allowed' })),
   }
 }
 
@@ -118,7 +208,7 @@ function compiled(name: string, schema: JsonSchema): Check {
     const validate = newAjv(draft).compile(schema)
     let allErrorsOf: ReturnType<typeof allErrorsFinder> | undefined
     return (value) => {
-      if (validate(value)) return undefined
+      if (validate(value)) return { output: value }
       const union = validate.errors!.findLast(hasAlternatives)
       const first = union ? [union] : validate.errors!
       let all: readonly ErrorObject[] | undefined
@@ -127,11 +217,12 @@ function compiled(name: string, schema: JsonSchema): Check {
         return (all ??= allErrorsOf(value) ?? first)
       }
       const named = (union ? findAll() : first)[0]!
-      return {
+      const violation = {
         fault: faultText(named),
         field: issueOf(named, value).path,
         issues: () => issuesOf(findAll(), value),
       }
+      return { violation }
     }
   } catch (error) {
     throw skerryError('OPTION_INVALID', name, 'this schema', messageOf(error))

@@ -3,6 +3,7 @@ import { keysOf, type StandardIssue } from '../../core/issues.ts'
 import { fieldAt, stepTo, type Violation } from './violation.ts'
 
 interface Outcome {
+  readonly value?: unknown
   readonly issues?: readonly StandardIssue[] | undefined
 }
 
@@ -35,25 +36,34 @@ export function offeredJsonSchema(schema: StandardSchema): Record<string, unknow
   }
 }
 
-/** Checks a value by a schema; undefined if it fits. */
-export function standardViolationOf(value: unknown, schema: StandardSchema): Violation | undefined {
+/** The result of a check: how the value violates the schema, or else what the schema makes of it. */
+export interface Verdict {
+  readonly violation?: Violation
+  readonly output?: unknown
+}
+
+export function checkByStandard(value: unknown, schema: StandardSchema): Verdict {
   try {
     const outcome = schema['~standard'].validate(value)
     if ('then' in outcome) {
       // The write is refused in any case. An unhandled rejection would end the process.
       outcome.catch(() => undefined)
-      const fault =
-        'a check of the schema is asynchronous or has thrown; checks must be synchronous, and must not throw'
-      return { fault, field: [], issues: () => [] }
+      return blameSchema(
+        'a check of the schema is asynchronous or has thrown; checks must be synchronous, and must not throw',
+      )
     }
     const { issues } = outcome
-    if (!issues) return undefined
+    if (!issues) return { output: outcome.value }
     const { message = 'no reason given', path } = issues[0] ?? {}
     const field = keysOf(path)
     const fault = `${fieldAt(field.map(stepTo).join(''))} is refused: ${message}`
-    return { fault, field, issues: () => issues }
+    return { violation: { fault, field, issues: () => issues } }
   } catch (error) {
-    const fault = `a check of the schema has thrown: ${messageOf(error)}`
-    return { fault, field: [], issues: () => [] }
+    return blameSchema(`a check of the schema has thrown: ${messageOf(error)}`)
   }
+}
+
+/** Refuses a value for a fault of the schema, which no field of a form can mend. */
+export function blameSchema(fault: string): Verdict {
+  return { violation: { fault, field: [], issues: () => [] } }
 }

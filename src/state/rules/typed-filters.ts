@@ -24,13 +24,17 @@ type DataUnder<S, P> = string extends P
     : { [Key in keyof S]: Overlap<Key, P> extends true ? S[Key] : never }[keyof S]
 
 interface TypedFilter<T> extends Filter<T> {
-  /** Checks or changes the data of a write, before the schema does. Returns the data to store, or nothing to keep it. */
-  readonly write?: (path: string, data: T, context: WriteFilterContext<T>) => T | void
+  /** Checks or changes the data of a write, before the schema does. Returns the data, nothing, or false to refuse. */
+  readonly write?: (
+    path: string,
+    data: T,
+    context: WriteFilterContext<T>,
+  ) => T | false | Error | void
 }
 
 /** The data that the functions of a filter return. */
 type Returned<F> =
-  | (F extends { write(...given: never): infer D } ? D : never)
+  | (F extends { write(...given: never): infer D } ? Exclude<D, false | Error> : never)
   | (F extends { read(...given: never): infer E } ? DataOf<E> : never)
   | (F extends { readList(...given: never): readonly (infer E)[] } ? DataOf<E> : never)
 

@@ -104,7 +104,7 @@ function parsed(text: string | undefined): unknown {
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-function valueAt(data: unknown, path: Field): unknown {
+export function valueAt(data: unknown, path: Field): unknown {
   let value = data
   for (const step of path)
     value = isObject(value) && Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined

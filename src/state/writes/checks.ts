@@ -13,6 +13,9 @@ export const CHECKS_PATCH = Symbol('checksPatch')
 /** Set for a write from the outbox of a device, which may be of an earlier release. */
 export const FROM_OUTBOX = Symbol('fromOutbox')
 
+/** The timestamp of a write from an outbox. */
+export const MADE_AT = Symbol('madeAt')
+
 /** Set for a recovered version that has passed the write filter before. The filter can refuse it, but not change it. */
 export const RECOVERED = Symbol('recovered')
 
@@ -30,6 +33,7 @@ export interface Recovery {
 export interface Checked {
   readonly [RECOVERED]?: Recovery | undefined
   readonly [FROM_OUTBOX]?: boolean
+  readonly [MADE_AT]?: bigint
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [CHECKS_PATCH]?: boolean

@@ -1,0 +1,106 @@
+import { isEqual } from '../../core/isolated.ts'
+import { elementsIn, fieldsIn, joinFields } from '../../core/json.ts'
+import { keyOf, type Step } from '../../core/merge/merge.ts'
+import { CHECKSUM_PREFIX } from '../../core/migration.ts'
+import { isObject, isRecord } from '../../core/value.ts'
+
+// A Standard Schema converts the whole entry at each write. Only the effects of that write may be stored: otherwise a
+// transform would be applied twice, a default would overrule an edit that is still on a device, and a field from before
+// the schema would be lost.
+
+export type Field = readonly (string | number)[]
+
+/** One value before and after a schema has converted it, as parsed JSON. Undefined stands for a missing value. */
+export interface Converted {
+  readonly input: unknown
+  readonly output: unknown
+}
+
+export interface OutputOptions {
+  /** True if the write changes only some fields of the entry. */
+  readonly isPatch?: boolean | undefined
+  /** The path's migration, whose fields need no declaration. */
+  readonly steps?: readonly Step[] | undefined
+}
+
+export const MISSING: Converted = { input: undefined, output: undefined }
+
+/** Applies the output of a schema to the JSON text of a write. Unchanged parts keep their text, and so their digits. */
+export class OutputPrinter {
+  /** The fields that the write changes, and that the schema drops. */
+  readonly dropped: Field[] = []
+  readonly #isPatch: boolean
+  readonly #migrated: ReadonlySet<string | undefined>
+
+  constructor({ isPatch = false, steps = [] }: OutputOptions) {
+    this.#isPatch = isPatch
+    this.#migrated = new Set(steps.flatMap(({ from, to }) => [from, to]))
+  }
+
+  /**
+   * @param text the JSON of `written.input`
+   * @param stored the value that the write replaces; its `output` is undefined if the entry breaks the schema
+   */
+  print(
+    text: string | undefined,
+    written: Converted,
+    stored: Converted,
+    field: Field = [],
+  ): string | undefined {
+    const { input, output } = written
+    if (isEqual(input, output)) return text
+    if (isRecord(input) && isRecord(output)) return this.#printFields(text!, written, stored, field)
+    const isUnchanged = isEqual(input, stored.input)
+    if (output === undefined) {
+      if (!isUnchanged && !this.#isOfMigration(field)) this.dropped.push(field)
+      return text
+    }
+    // If the schema left the stored value alone, it now computes another one from the fields that have changed.
+    const isComputed = stored.output !== undefined && isEqual(stored.input, stored.output)
+    if (isUnchanged && !isComputed && (text !== undefined || this.#isPatch)) return text
+    if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
+      return this.#printElements(text!, written, stored, field)
+    return JSON.stringify(output)
+  }
+
+  #printFields(text: string, written: Converted, stored: Converted, outer: Field): string {
+    const fields = fieldsIn(text)
+    let isChanged = false
+    for (const name of new Set([...fields.keys(), ...Object.keys(written.output as object)])) {
+      const own = fields.get(name)
+      const printed = this.print(own, pick(written, name), pick(stored, name), [...outer, name])
+      if (printed === own) continue
+      fields.set(name, printed!)
+      isChanged = true
+    }
+    return isChanged ? joinFields(fields) : text
+  }
+
+  #printElements(text: string, written: Converted, stored: Converted, outer: Field): string {
+    const olds: unknown[] = Array.isArray(stored.input) ? stored.input : []
+    const places = new Map(olds.map((old, at) => [JSON.stringify(old), at]))
+    const texts = elementsIn(text)
+    const findStored = ({ input, output }: Converted, at: number): Converted => {
+      const place = places.get(JSON.stringify(input))
+      if (place === undefined) return olds.length === texts.length ? pick(stored, at) : MISSING
+      // The outputs differ if the schema sorts the array.
+      return isEqual(pick(stored, place).output, output) ? pick(stored, place) : MISSING
+    }
+    const printed = texts.map((own, at) => {
+      const element = pick(written, at)
+      return this.print(own, element, findStored(element, at), [...outer, at])
+    })
+    return `[${printed.join()}]`
+  }
+
+  #isOfMigration(field: Field): boolean {
+    const key = field.map((name) => keyOf(String(name))).join('\n')
+    return this.#migrated.has(key) || (field.length === 1 && key.startsWith(CHECKSUM_PREFIX))
+  }
+}
+
+function pick({ input, output }: Converted, name: string | number): Converted {
+  const read = (outer: unknown) =>
+    isObject(outer) && Object.hasOwn(outer, name) ? outer[name] : undefined
+  return { input: read(input), output: read(output) }
+}
