@@ -303,9 +303,9 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.logger)
-      for (const warning of pitfallsOf(this.#validFile!))
+      for (const warning of pitfallsOf(this.#validFile))
         warnOperator(this.#options.logger, {}, warning)
-      if (jwt === undefined && this.#validFile!.claims?.length)
+      if (jwt === undefined && this.#validFile.claims?.length)
         warnOperator(this.#options.logger, {}, "'claims' has no effect at a node without --jwks")
       for (const name of this.#tokens!.adminsWithoutData) {
         this.logger.warn(

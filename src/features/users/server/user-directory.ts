@@ -7,7 +7,6 @@ import { isTeamRole, roleOf } from '../../../server/tokens/teams.ts'
 import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
 import { type LocalUser, Tokens } from '../../../server/tokens/tokens.ts'
 import { Parts } from '../places.ts'
-import type { Removals } from './removals.ts'
 import type { Revision } from './revision.ts'
 
 /** The users of a node: those of its own token file, and those of its leader's list. */
