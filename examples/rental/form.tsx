@@ -14,7 +14,7 @@ interface FormProps<Name extends string> {
   readonly send: (values: Record<Name, string>) => Promise<unknown>
 }
 
-/** Shows each problem of a refusal beside its field. A refusal that the device keeps has a notice instead. */
+/** Shows each problem of a refusal beside its field. A refusal that the device holds has a notice instead. */
 export function Form<Name extends string>({ button, fields = [], send }: FormProps<Name>) {
   const [error, setError] = useState<ClientError>()
   const [isSending, setSending] = useState(false)
@@ -48,7 +48,7 @@ export function Form<Name extends string>({ button, fields = [], send }: FormPro
         </label>
       ))}
       <button disabled={isSending}>{button}</button>
-      {error && !error.issues?.length && !error.kept && <em role="alert">{error.message}</em>}
+      {error && !error.issues?.length && !error.held && <em role="alert">{error.message}</em>}
     </form>
   )
 }

@@ -45,7 +45,9 @@ export class ClientError extends Error {
   readonly refusal: Refusal
   /** With SKERRY_SCHEMA_VIOLATED: the problems by field, as in {@link Refusal.issues}. */
   declare readonly issues?: readonly SchemaIssue[]
-  /** Set if the write of the failed call stays in `sync.state.refused`. Repeating the call could apply it twice. */
+  /** Set if the write of the failed call stays in `sync.state.refused`. Only `sync.retry()` sends it again. */
+  declare readonly held?: true
+  /** Set instead of `held` for an edit of a Yjs document, which the client retries by itself. */
   declare readonly kept?: true
 
   constructor(refusal: Refusal, cause?: unknown) {

@@ -80,6 +80,8 @@ export interface PendingWrite {
   readonly checked?: true
   /** Internal. Set on a refused creation if this device has deleted its path since. */
   readonly isDeleted?: boolean
+  /** Internal. Set once its call has failed, so that it is held after each refusal, and under any user. */
+  readonly hasFailed?: true
   /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */
   readonly stepMs?: number | null
   /** Internal. For each part of the write: the timestamp of the version that the device had, and a number that grows. */
@@ -100,7 +102,7 @@ export interface PendingWrite {
 export interface RefusedWrite {
   readonly write: PendingWrite
   readonly error: Refusal
-  /** Set if it was refused to another user of this device. It is then sent again only by `sync.retry()`. */
+  /** Set if its call has failed, or it was refused to another user of this device. Only `sync.retry()` sends it again. */
   readonly held?: true
 }
 

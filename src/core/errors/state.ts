@@ -158,7 +158,7 @@ export const stateErrors = {
     // A status from 500 would make a device hold back its whole outbox.
     status: 424,
     message: (action: string, why: string) =>
-      `the action '${excerpt(action)}' ${why}; nothing was written. An offline client retries the call by itself; otherwise, try again later`,
+      `the action '${excerpt(action)}' ${why}; nothing was written. Try again later, unless the call was queued offline: the client then retries it by itself`,
   },
   ACTIONS_PAUSED: {
     // A device keeps the call pending, with its later writes in order.

@@ -269,6 +269,6 @@ function remedyFor({ why, code }: ServerFacts['refusedWrites']['named'][number])
   if (code === 'SKERRY_FIELD_RETIRED')
     return 'Have the user update the app, repeat the edit, and discard the write.'
   if (code === 'SKERRY_ACTION_FAILED')
-    return 'They are sent again automatically, and run once the action works. Users should neither repeat nor discard them.'
-  return 'If a permission, filter or schema refuses them, fix it, and they are sent again automatically. Otherwise the user must retry or discard them.'
+    return 'Calls that were queued offline run by themselves once the action works, so users should neither repeat nor discard them. A call that failed at once waits for its user to retry it.'
+  return 'If a permission, filter or schema refuses them, fix it, and those that were queued offline are sent again automatically. The user must retry or discard the others.'
 }

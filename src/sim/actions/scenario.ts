@@ -1,3 +1,4 @@
+import { isFinal } from '../../client/offline/outbox/guesses.ts'
 import type { Action } from '../../client/action.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
@@ -232,6 +233,10 @@ class Rental {
     const { model } = this.#order
     for (const tab of clerk.till.tabs) {
       const { client, process } = tab
+      await this.#resultOf(client.sync.caughtUp())
+      // A call that has failed waits for its user.
+      const held = client.sync.state.refused.filter((each) => each.held && !isFinal(each))
+      for (const { write } of held) await this.#resultOf(client.sync.retry(write.path))
       await this.#resultOf(client.sync.caughtUp())
       const fuel = (await this.#resultOf(client.get(FUEL)))?.data
       // Writes that still fail are pending during each try.

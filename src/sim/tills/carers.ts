@@ -13,7 +13,7 @@ import { Browser } from './browser.ts'
 import { Databases } from './databases.ts'
 import { TabNetwork } from './network.ts'
 import { Shop } from './shop.ts'
-import { unlessRefused } from './till.ts'
+import { retryHeld, unlessRefused } from './till.ts'
 import { tokenOf, USERS } from './users.ts'
 
 const GLOB = 'visits/*'
@@ -213,8 +213,10 @@ class Rounds {
       Promise.all(VISITS.map((path) => this.#office.state!.patch(path, allowed))),
     )
     for (const phone of this.#phones) {
-      const { sync } = phone.open(0)
+      const client = phone.open(0)
+      const { sync } = client
       await this.#resultOf('reports', sync.caughtUp())
+      await this.#resultOf('reports', retryHeld(client, GLOB))
       const isSent = () => sync.state.pending + sync.state.refused.length === 0
       await this.#until('reports', `${phone.user} still holds reports`, isSent)
     }

@@ -8,7 +8,7 @@ import type { World } from '../world.ts'
 import { Prices } from './prices.ts'
 import { Sales, STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
-import { KEPT, type Tab, Till, unlessRefused } from './till.ts'
+import { KEPT, retryHeld, type Tab, Till, unlessRefused } from './till.ts'
 import { CASHIERS, USERS } from './users.ts'
 
 /** The number of simulated days. Each has a few sales and one fault. */
@@ -164,7 +164,8 @@ class Season {
     const settle = async (): Promise<void> => {
       await sync.caughtUp()
       this.#prices.noteListed(sync.state.refused)
-      await sync.dismiss('prices/*')
+      await sync.dismiss('prices/*', 'refused')
+      await retryHeld(client, 'sales/*')
     }
     await this.#resultOf(`${process.name} does not catch up`, settle())
     await this.#until(`${process.name} holds writes or lacks files of ${user}`, () => {

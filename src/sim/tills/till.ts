@@ -1,6 +1,8 @@
 import { Client } from '../../client/client.ts'
 import type { Entry } from '../../client/entry.ts'
 import { ClientError } from '../../client/error.ts'
+import { partsOf } from '../../client/offline/parts.ts'
+import { matches } from '../../core/path.ts'
 import { Process } from '../process.ts'
 import type { World } from '../world.ts'
 import { Browser } from './browser.ts'
@@ -135,4 +137,11 @@ export function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
     if (!(error instanceof ClientError)) throw error
     return undefined
   })
+}
+
+/** Sends the held writes at a pattern again, as a user would. All other refused writes must arrive by themselves. */
+export async function retryHeld({ sync }: Client, pattern: string): Promise<void> {
+  for (const { write, held } of sync.state.refused)
+    if (held && partsOf(write).some(({ path }) => matches(pattern, path)))
+      await sync.retry(partsOf(write).at(-1)!.path)
 }

@@ -12,9 +12,9 @@ export const client = connect<Paths>(location.origin, {
   onToken: ({ token }) => (localStorage.token = token),
 })
 
-/** Tells the user of a failed call. A refused write is kept on the device, and has a notice instead. */
+/** Tells the user of a failed call. A refused write or text edit stays on the device, and has a notice instead. */
 export function report(error: Error) {
-  if (!(error instanceof ClientError && error.kept)) alert(error.message)
+  if (!(error instanceof ClientError && (error.held ?? error.kept))) alert(error.message)
 }
 
 /** Descriptions must be saved before the user changes. */

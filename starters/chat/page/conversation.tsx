@@ -4,7 +4,7 @@ import { Avatar } from './controls.tsx'
 import { History } from './history.tsx'
 import { Members } from './members.tsx'
 import { MAX_TEXT, send } from './messages.ts'
-import { isKept, report, useSession } from './session.ts'
+import { isHeld, report, useSession } from './session.ts'
 import { useDraft } from './use-draft.ts'
 import { useGroup } from './use-group.ts'
 import { useReadMark } from './use-read-mark.ts'
@@ -29,7 +29,7 @@ export function Conversation({ group }: { group: string }) {
     setDraft('')
     document.querySelector('.history')?.scrollTo(0, 0)
     send(client, group, user.id, draft.trim()).catch((error: Error) => {
-      if (!isKept(error)) setDraft(draft)
+      if (!isHeld(error)) setDraft(draft)
       report(error)
     })
   }

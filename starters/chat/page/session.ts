@@ -34,10 +34,10 @@ export async function ask<Data>(call: Promise<Answer<Data>>): Promise<Data> {
   return data!
 }
 
-/** A refused write is kept on the device, and has a notice. */
-export const isKept = (error: Error) => error instanceof ClientError && error.kept
+/** A refused write is held on the device, and has a notice. */
+export const isHeld = (error: Error) => error instanceof ClientError && error.held
 
 /** Tells the user of a failed call. */
 export function report(error: Error) {
-  if (!isKept(error)) alert(error.message)
+  if (!isHeld(error)) alert(error.message)
 }

@@ -1,7 +1,7 @@
 import { useActionState, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { connect, signIn } from 'skerry/client'
-import type { Paths, Shop } from './sales.ts'
+import { type Paths, retrySales, type Shop } from './sales.ts'
 import { savedShift, saveShift, useCashier } from './shift.ts'
 import { type Cart, Till, type TillProps } from './till.tsx'
 
@@ -67,9 +67,11 @@ function Session({ cashier, cart, setCart, setNotice }: SessionProps) {
       setNotice('Your sign-in has ended. The cart and unsent sales stay on this till.')
       saveShift(null)
     })
+    const stopRetries = retrySales(client)
     setShop(client)
     return () => {
       stop()
+      stopRetries()
       void client.close()
     }
   }, [cashier])

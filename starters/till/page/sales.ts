@@ -20,6 +20,16 @@ export function totalOf(lines: Line[]): number {
   return lines.reduce((sum, { cents, count }) => sum + cents * count, 0)
 }
 
+/** The customer has paid for a refused sale, so each connection tries it again. Returns a function that ends this. */
+export function retrySales({ sync }: Shop): () => void {
+  let wasOnline = sync.state.online
+  return sync.subscribe(({ online }) => {
+    const hasConnected = online && !wasOnline
+    wasOnline = online
+    if (hasConnected) sync.retry('sales/*').catch(console.error)
+  })
+}
+
 /** Books a sale together with its stock moves. Resolves once it is safe on this device. */
 export async function sell(shop: Shop, cashier: string, lines: Line[]): Promise<void> {
   const sale = { cashier, cents: totalOf(lines), lines }
@@ -30,7 +40,7 @@ export async function sell(shop: Shop, cashier: string, lines: Line[]): Promise<
   try {
     await shop.batch([{ op: 'push', path: 'sales/*', data: sale }, ...moves])
   } catch (error) {
-    // A refused sale stays on the device, so ringing it up again would book it twice.
-    if (!(error instanceof ClientError && error.kept)) throw error
+    // A refused sale stays on the device for `retrySales`, so ringing it up again would book it twice.
+    if (!(error instanceof ClientError && error.held)) throw error
   }
 }

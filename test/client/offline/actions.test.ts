@@ -238,7 +238,7 @@ test('a creation and a patch that share the error of a call are not sent as one 
   await client.set('seats/a', { by: 'boss' })
   await client.patch('seats/a', { note: 'late' })
   client = await boss.visit(node)
-  await expect(client.patch('seats/a', { note: 'later' })).rejects.toMatchObject({ kept: true })
+  await expect(client.patch('seats/a', { note: 'later' })).rejects.toMatchObject({ held: true })
   await client.sync.caughtUp()
   expect(await node.state.get('seats/a')).toBeNull()
   expect(client.sync.state.refused.map(({ error }) => error.code)).toEqual(
@@ -264,9 +264,9 @@ test('neither the user nor the operator is told to repeat a failed call that the
   const run = () => Promise.reject(new Error('a bug'))
   const logger = pino({ level: 'silent' })
   const { node, ada } = await cinema({ actions: { 'book/*': { run } }, logger })
-  await expect(runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })).rejects.toThrow(
-    'An offline client retries the call by itself',
-  )
+  await runAction(await ada.start(), 'book/*', book, { seat: 'a' })
+  const { sync } = await ada.visit(node)
+  await expect.poll(() => sync.state.refused[0]?.error.message).toContain('retries it by itself')
   await expect
     .poll(
       () => node.status().fleet[0]!.findings!.find(({ kind }) => kind === 'refused-writes')?.advice,
@@ -288,7 +288,7 @@ test.each(['fixed', 'dismissed'])(
       runAction(client, 'pay/*', pay, { seat: 'a', isPaid: true }),
     ).rejects.toMatchObject({
       code: 'SKERRY_ACTION_FAILED',
-      kept: true,
+      held: true,
     })
     expect(await node.state.keys()).toEqual(['notes/1', 'stock/tickets'])
     if (end === 'dismissed') await client.sync.dismiss('book/*')
@@ -296,11 +296,25 @@ test.each(['fixed', 'dismissed'])(
     run.mockImplementation(book.run)
     if (end === 'dismissed') await runAction(bob, 'book/*', book, { seat: 'a' })
     client = await ada.visit(node)
+    // The call of `pay` has failed, and so stays held.
     expect([(await node.state.get('seats/a'))!.data, refusedOf(client).length]).toEqual(
-      end === 'fixed' ? [{ by: 'ada', note: 'of Ada', isPaid: true }, 0] : [{ by: 'bob' }, 2],
+      end === 'fixed' ? [{ by: 'ada', note: 'of Ada' }, 1] : [{ by: 'bob' }, 2],
     )
   },
 )
+
+test('a call that has failed leaves no guess, so the user can make it again', async () => {
+  const run = vi.fn(book.run).mockRejectedValueOnce(new Error('a bug'))
+  const logger = pino({ level: 'silent' })
+  const { node, ada } = await cinema({ actions: { 'book/*': { run } }, logger })
+  const client = await ada.visit(node)
+  await expect(runAction(client, 'book/*', book, { seat: 'a' })).rejects.toMatchObject({
+    held: true,
+  })
+  expect(await shownBy(client)).toEqual({ left: 10 })
+  await runAction(client, 'book/*', book, { seat: 'a' })
+  expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
+})
 
 test.each([
   ['refused', 'kept', 2],
@@ -389,7 +403,7 @@ test("an action attaches the caller's own file, but none that the caller may not
   expect(await outcome(node, 'seats/b', wages, 'bob')).toBe('FILE_NOT_HERE')
 })
 
-test('a node without actions stores nothing of a call, which arrives after its upgrade', async () => {
+test('a node without actions stores nothing of a call, which can be retried after its upgrade', async () => {
   /** To a node of 0.7.0, the mark of a call is a reserved path like any other. */
   class Unmarking extends WebSocket {
     override send(text: string): void {
@@ -405,7 +419,9 @@ test('a node without actions stores nothing of a call, which arrives after its u
       code: 'SKERRY_PATH_RESERVED',
     })
   expect(await node.state.keys()).toEqual([])
-  await device.visit(node)
+  const { sync } = await device.visit(node)
+  await sync.retry()
+  await sync.caughtUp()
   expect(await node.state.get('seats/a')).toMatchObject({ data: 1 })
 })
 
@@ -498,7 +514,7 @@ test('a call that fails while its action is paused for a recovery is judged afte
   await node.startEmpty()
   await ada.visit(node)
   const bob = await tablet({ keep, token: tokenOf('bob') }).visit(node)
-  await expect(runAction(bob, 'book/*', book, { seat: 'a' })).rejects.toMatchObject({ kept: true })
+  await expect(runAction(bob, 'book/*', book, { seat: 'a' })).rejects.toMatchObject({ held: true })
   await node.recover('--trust', 'ada')
   isPaused = false
   await bob.sync.retry()

@@ -41,7 +41,13 @@ async function outboxOf(answer: () => unknown, storage = storeOn(), globals = {}
   await connect()
   const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)
   const seconds = () => asked.map(({ atMs }) => atMs / 1000)
-  return { env, outbox, storage, status, asked, connect, pass, seconds }
+  /** Makes a write while there is no connection, and then connects. */
+  const queue = async () => {
+    outbox.lost()
+    await outbox.write(set('a'))
+    await connect().then(() => pass())
+  }
+  return { env, outbox, storage, status, asked, connect, queue, pass, seconds }
 }
 
 describe('a refused write', () => {
@@ -52,8 +58,8 @@ describe('a refused write', () => {
     ['PATH_INVALID', 400, 1],
   ])('with %s (%d) is sent %d times in 2 s, and as often on two connections', async (...row) => {
     const [code, status, times] = row
-    const { outbox, asked, connect, pass } = await outboxOf(() => refusal(code, status))
-    await expect(outbox.write(set('a'))).rejects.toMatchObject({ status })
+    const { asked, connect, queue, pass } = await outboxOf(() => refusal(code, status))
+    await queue()
     await pass(2000)
     expect(asked).toHaveLength(times)
     await connect().then(() => pass())
@@ -64,14 +70,42 @@ describe('a refused write', () => {
     const answers = [refusal('STAMP_PASSED', 409), WRITTEN]
     const { outbox, asked, pass } = await outboxOf(() => answers.shift())
     expect(await outbox.write(set('a'))).toMatchObject({ outcome: 'pending' })
-    await pass(2000)
+    await pass()
     expect(asked).toHaveLength(2)
     expect([...outbox.writes, ...outbox.refused]).toEqual([])
   })
 
+  test('counts as being delivered for as long as it is only overtaken', async () => {
+    const answers = [refusal('STAMP_PASSED', 409), refusal('STAMP_PASSED', 409), WRITTEN]
+    const { outbox, queue, pass } = await outboxOf(() => answers.shift())
+    await queue()
+    expect([outbox.pending, outbox.isDelivering]).toEqual([0, true])
+    await pass(2000)
+    expect([answers, outbox.isDelivering]).toEqual([[], false])
+  })
+
+  test('is pending for its caller if it can not be held', async () => {
+    const { outbox, storage, asked, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
+    vi.spyOn(storage, 'hold').mockRejectedValueOnce('full')
+    expect(await outbox.write(set('a'))).toMatchObject({ outcome: 'pending' })
+    await pass(2000)
+    expect(asked).toHaveLength(2)
+  })
+
+  test('is pending for its caller if a retry begins before it is held', async () => {
+    const answers = [refusal('FORBIDDEN', 403), new Promise(vi.fn())]
+    const { outbox, storage } = await outboxOf(() => answers.shift())
+    const hold = storage.hold.bind(storage)
+    vi.spyOn(storage, 'hold').mockImplementationOnce(async (timestamps) => {
+      await outbox.retry(() => true)
+      return hold(timestamps)
+    })
+    expect(await outbox.write(set('a'))).toMatchObject({ outcome: 'pending' })
+  })
+
   test('is retried with pauses that grow to an hour, and start again on a new connection', async () => {
-    const { env, outbox, connect, pass, seconds } = await outboxOf(() => refusal('FORBIDDEN', 403))
-    await outbox.write(set('a')).catch(String)
+    const { env, outbox, connect, queue, pass, seconds } = await outboxOf(() => refusal('FORBIDDEN', 403))
+    await queue()
     const pauses = [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 3600, 3600]
     for (const pause of pauses) await pass(pause * 1000, pause * 500)
     await connect()
@@ -83,8 +117,8 @@ describe('a refused write', () => {
   })
 
   test('stays refused while there is no connection', async () => {
-    const { env, outbox, status, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
-    await outbox.write(set('a')).catch(String)
+    const { env, outbox, status, queue, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
+    await queue()
     outbox.lost()
     await pass(2000)
     await outbox.refresh()
@@ -279,8 +313,8 @@ test.each(['append', 'rewrite'] as const)(
 )
 
 test('a storage that fails at an automatic retry is reported as lastError', async () => {
-  const { outbox, storage, status, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
-  await outbox.write(set('a')).catch(String)
+  const { storage, status, queue, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
+  await queue()
   vi.spyOn(storage, 'requeue').mockRejectedValueOnce('gone')
   await pass(2000)
   expect(status.state.lastError?.message).toContain('gone')

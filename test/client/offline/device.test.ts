@@ -34,12 +34,13 @@ test('a client that signs in as a device delivers the unsent writes of earlier u
   ]
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   const server = await runningNode({ tokenFile })
-  const { host } = await Cutter.open(Number(new URL(server.url).port))
+  const cutter = await Cutter.open(Number(new URL(server.url).port))
+  const { host } = cutter
+  cutter.cut()
   const ada = connected(host, { offline: true, directory, token: tokenOf('ada') })
-  await untilOnline(ada)
-  await expect(ada.push('sales/*', { by: 'Ada', total: 12 })).rejects.toMatchObject({
-    code: 'SKERRY_FORBIDDEN',
-  })
+  await ada.push('sales/*', { by: 'Ada', total: 12 })
+  cutter.mend()
+  await expect.poll(() => ada.sync.state.refused).toMatchObject([{ error: { status: 403 } }])
   await expect(ada.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
   expect(await ada.close()).toBe(1)
 
@@ -61,9 +62,8 @@ test('the refused write of a cashier waits for retry() when a supervisor signs i
   ])
   const till = tablet({ device: true })
   const [ada, sue] = [{ token: jwtOf('ada') }, { token: jwtOf('sue') }]
-  await expect((await till.visit(node, ada)).set('prices/lamp', 1)).rejects.toMatchObject({
-    status: 403,
-  })
+  await (await till.start(undefined, ada)).set('prices/lamp', 1)
+  await till.visit(node, ada)
   await (await till.start(undefined, ada)).set('sales/1', 1)
   await till.visit(node, sue)
   // Each connection retries the user's own refused writes.

@@ -29,7 +29,7 @@ test('an offline correction arrives with its creation, and stays after a reload'
 test('patches after the refusal count too, and a sum names the refused entry until then', async () => {
   const node = await office()
   const client = await tablet({ keep: [GLOB] }).visit(node)
-  const invalid = { code: 'SKERRY_SCHEMA_VIOLATED', kept: true }
+  const invalid = { code: 'SKERRY_SCHEMA_VIOLATED', held: true }
   const total = () => client.count(GLOB, { sum: 'cents' })
   await expect(client.set('expenses/1', { cents: 8000 })).rejects.toMatchObject(invalid)
   await expect(client.patch('expenses/1', { cents: 800, a: 1 })).rejects.toMatchObject(invalid)
@@ -42,6 +42,25 @@ test('patches after the refusal count too, and a sum names the refused entry unt
   expect(client.sync.state).toMatchObject({ pending: 0, refused: [] })
   expect((await node.state.get('expenses/1'))?.data).toEqual({ cents: 80, a: 1 })
   expect(await total()).toStrictEqual({ count: 1, sum: 80, source: 'device' })
+})
+
+test('the automatic retry of a creation takes no failed patch along', async () => {
+  let limit = 100
+  const write = (_: string, data: unknown) => {
+    if ((data as { cents: number }).cents > limit) throw new Error('too much')
+    return data
+  }
+  const node = await runningNode({ filters: { [GLOB]: { write } } })
+  const device = tablet({ keep: [GLOB] })
+  await (await device.start()).set('expenses/1', { cents: 8000 })
+  await expect((await device.visit(node)).patch('expenses/1', { cents: 800 })).rejects.toThrow()
+  await device.start()
+  limit = 1000
+  const { sync } = await device.visit(node)
+  expect(await node.state.get('expenses/1')).toBeNull()
+  await sync.retry()
+  await sync.caughtUp()
+  expect((await node.state.get('expenses/1'))?.data).toEqual({ cents: 800 })
 })
 
 test('a fold replaces no entry', async () => {
@@ -101,7 +120,7 @@ test('only a creation and the answered, single patches of its author are folded'
   expect(folded([creation()], [between().write])).toEqual([])
   expect(folded([], [creation().write])).toEqual([])
   for (const refused of [
-    [{ ...creation(), held: true as const }],
+    [{ ...creation({ author: 'bob' }), held: true as const }],
     [creation({ author: 'bob' })],
     [creation({ base: ['["1",{"n":7}]'] })],
     [creation({ data: { v: 1, n: 1, sum: 0, update: '' } })],

@@ -128,7 +128,7 @@ test('refused offline writes keep their issues through a reload, in a storage th
   await client.batch([{ op: 'set', path: 'orders/2', data: wrong }])
   await runAction(client, 'order/*', { run: order.run }, wrong)
   client = await device.visit(node)
-  await expect(client.set('orders/3', wrong)).rejects.toMatchObject({ ...refusal, kept: true })
+  await expect(client.set('orders/3', wrong)).rejects.toMatchObject({ ...refusal, held: true })
   client = await device.start()
   const errors = () => client.sync.state.refused.map(({ error }) => error)
   await expect.poll(errors).toMatchObject(Array(4).fill(refusal))

@@ -4,6 +4,7 @@ import { Cutter } from '../../browser/cutter.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
+import { NOWHERE, tablet } from './tablet.ts'
 
 const token = 'till-0123456789abcdef'
 
@@ -57,7 +58,7 @@ test('151 writes refused because of a typo in a permission are all kept, and are
   await expect.poll(() => server.status().refusedWrites.count).toBe(0)
 })
 
-test('a write that a filter refuses is retried with backoff, and keeps its timestamp', async () => {
+test('a queued write that a filter refuses is retried with backoff, and keeps its timestamp', async () => {
   let isClosed = true
   let tries = 0
   const write = (_path: string, data: unknown): unknown => {
@@ -66,12 +67,10 @@ test('a write that a filter refuses is retried with backoff, and keeps its times
     return data
   }
   const server = await runningNode({ filters: { 'sales/*': { write } } })
-  const client = connected(server.url, { offline: true })
-  await untilOnline(client)
-  const closed = { code: 'SKERRY_FILTER_REFUSED' }
-  await expect(client.set('sales/1', 'early')).rejects.toMatchObject(closed)
-  await expect(client.set('sales/2', 'early')).rejects.toMatchObject(closed)
-  expect(tries).toBe(2)
+  const device = tablet()
+  const offline = await device.start()
+  for (const path of ['sales/1', 'sales/2']) await offline.set(path, 'early')
+  const client = await device.visit(server)
   await expect.poll(() => tries).toBeGreaterThanOrEqual(4)
   isClosed = false
   await server.state.set('sales/2', 'late')
@@ -146,14 +145,14 @@ test('a write whose refusal was lost arrives once the filter is fixed, though a 
   await expect.poll(sales).toEqual([2, 1])
 })
 
-test('an error tells whether its write is kept, also beside a kept write with the same code', async () => {
+test('an error tells whether its write is held, also beside a held write with the same code', async () => {
   const filters = { 'sales/*': { schema: { type: 'number' } } }
   const client = connected((await runningNode({ filters })).url, { offline: true })
   await untilOnline(client)
-  await expect(client.set('sales/1', 'one')).rejects.toMatchObject({ kept: true })
+  await expect(client.set('sales/1', 'one')).rejects.toMatchObject({ held: true })
   const conditional = client.set('sales/2', 'two', { ifNoneMatch: '*' })
   await expect(conditional).rejects.toHaveProperty('code', client.sync.state.refused[0]!.error.code)
-  await expect(conditional).rejects.not.toHaveProperty('kept')
+  await expect(conditional).rejects.not.toHaveProperty('held')
   expect(client.sync.state.refused).toMatchObject([{ write: { path: 'sales/1' } }])
 })
 
@@ -180,14 +179,17 @@ async function beforeRetry({ hasOtherTab = false } = {}) {
   await tokensFor(tokenFile, 'reports/*')
   const { url } = await runningNode({ tokenFile })
   const cutter = await Cutter.open(Number(new URL(url).port))
-  const options = { offline: true, token, directory: await directory() }
+  const options = { offline: 'app', token, directory: await directory() }
+  const offline = connected(NOWHERE, options)
+  await offline.set('sales/1', 1)
+  await offline.close()
   const [client, otherTab] = [
     connected(cutter.host, options),
     hasOtherTab ? connected(cutter.host, options) : undefined,
   ]
-  await untilOnline(client)
+  await client.sync.caughtUp()
   if (otherTab) await otherTab.sync.caughtUp()
-  await expect(client.set('sales/1', 1)).rejects.toMatchObject({ status: 403 })
+  await expect.poll(() => client.sync.state.refused).toHaveLength(1)
   cutter.stall()
   return { client, sync: client.sync, cutter, otherTab }
 }

@@ -23,12 +23,11 @@ export interface Fold {
 type Unsent = Partial<RefusedWrite> & { readonly write: PendingWrite }
 
 /** True if a refused write may be a part of a fold. */
-export function isFoldable({ write, error, held }: Unsent): boolean {
+export function isFoldable({ write, error }: Unsent): boolean {
   const { kind, data, checked, base } = write
   if (
     !error ||
     isShared({ write, error }) ||
-    held ||
     checked ||
     write.isDeleted ||
     !isRecord(data) ||
@@ -84,7 +83,10 @@ export function foldsOf(
     const own = unsent.filter(({ write }) =>
       partsOf(write).some((part) => matches(part.path, path)),
     )
-    const originals = foldableRun(own, principal)
+    const run = foldableRun(own, principal)
+    // An automatic retry must not take a later, failed call along.
+    const end = run.findLastIndex(({ hasFailed, stamp }) => !hasFailed || settled.has(stamp))
+    const originals = run.slice(0, end + 1)
     if (originals.length < 2 || !originals.some(({ stamp }) => settled.has(stamp))) return []
     const data = originals.map((each) => each.data).reduce((a, b) => mergePatched(a, b, false))
     return { creation: { ...originals[0]!, data }, originals }
@@ -98,6 +100,8 @@ function foldableRun(writes: readonly Unsent[], principal?: string): PendingWrit
   const run: PendingWrite[] = []
   for (const each of start < 0 ? [] : writes.slice(start)) {
     if (!isFoldable(each) || authorOf(each) !== authorOf(writes[start]!)) break
+    // The fold would lend the sender's permissions to another user's write.
+    if (each.held && authorOf(each) !== principal) break
     run.push(each.write)
   }
   return run

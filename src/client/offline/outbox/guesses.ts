@@ -21,6 +21,11 @@ export function isFinal({ error }: RefusedWrite): boolean {
   return error.code === 'SKERRY_ACTION_REFUSED'
 }
 
+/** True if the write is a call whose guess no longer counts: the device does not show it, and no new write builds on it. */
+export function isGuessDropped(refused: RefusedWrite): boolean {
+  return isFinal(refused) || (refused.write.hasFailed === true && isCall(refused.write))
+}
+
 /** True if the write is sent again only together with the call that it builds on, or if the app names it. */
 export function isShared({ error }: RefusedWrite): boolean {
   return error.reason === SHARED

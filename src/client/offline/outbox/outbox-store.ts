@@ -10,6 +10,7 @@ import {
   keyOf,
   type OutboxRow,
   outboxRowOf,
+  refusedRowOf,
   REPORT_KEY,
   type Tables,
   withoutRowFields,
@@ -225,7 +226,7 @@ export class OutboxStore {
       const record = await recordIn(tables)
       const rows = await refused.all()
       const named = rows.filter(chosen)
-      const shared = rows.filter((row) => isShared(row) && !chosen(row))
+      const shared = rows.filter((row) => isShared(row) && !chosen(row) && (isManual || !row.held))
       const writesOf = (some: readonly RefusedWrite[]) => some.map(({ write }) => write)
       // The retry of a failed call leaves a write alone that shares the refusal of another.
       const along = new Set(
@@ -241,6 +242,22 @@ export class OutboxStore {
         refused.delete(key)
       }
       return found.length
+    })
+  }
+
+  /**
+   * Holds the refused writes with these timestamps, since their calls are about to fail.
+   * @returns the timestamps of those that an automatic retry has taken first
+   */
+  hold(timestamps: readonly bigint[]): Promise<Set<bigint>> {
+    return this.storage.change(WRITE_TABLES, async ({ outbox, refused }) => {
+      const retried = new Set<bigint>()
+      for (const stamp of timestamps) {
+        const row = await refused.get(keyOf({ stamp }))
+        if (row) refused.put(refusedRowOf({ ...row.write, hasFailed: true }, row.error))
+        else if (await outbox.get(keyOf({ stamp }))) retried.add(stamp)
+      }
+      return retried
     })
   }
 
@@ -363,9 +380,7 @@ async function apply(
       ...(row.outbox && { outbox: row.outbox }),
       ...(row.author && { author: row.author }),
     }
-    tables.refused.put(
-      noteDeletion({ key: keyOf(write), write: withoutRowFields(named), error }, deletes),
-    )
+    tables.refused.put(noteDeletion(refusedRowOf(named, error), deletes))
   }
   const calls = refused.filter(({ write }, at) => isCall(write) && stored[at])
   if (calls.length === 0) return
@@ -381,7 +396,7 @@ async function apply(
   const failed = calls.filter((each) => !isFinal(each))
   for (const { write, error } of [...ended, ...dependentsOf(failed, others)]) {
     tables.outbox.delete(keyOf(write))
-    tables.refused.put({ key: keyOf(write), write: withoutRowFields(write), error })
+    tables.refused.put(refusedRowOf(write, error))
   }
 }
 

@@ -21,7 +21,7 @@ import type { ClientRecord, ConflictRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, timestamped, withSeen } from './draft.ts'
-import { asCalled, isCall, isFinal, isShared } from './guesses.ts'
+import { asCalled, isCall, isFinal, isGuessDropped, isShared } from './guesses.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes, refusedOutcome } from './outcomes.ts'
 import { type Queue, Sender, type SenderHost } from './sender.ts'
@@ -100,6 +100,8 @@ export class Outbox {
   #requeues = 0
   /** Counts the writes added to the outbox, so that a refresh can detect that it has missed one. */
   #appended = 0
+  /** The failed calls that will share the next transaction. */
+  #holding: { timestamps: bigint[]; done: Promise<Set<bigint>> } | undefined
   #isClosed = false
 
   constructor(store: OutboxStore, host: OutboxHost) {
@@ -147,6 +149,11 @@ export class Outbox {
     return this.writes.length + this.#contents.unmoved
   }
 
+  /** True while a write is pending, or is about to be sent again since a copy of the storage has overtaken it. */
+  get isDelivering(): boolean {
+    return this.pending > 0 || this.refused.some(isOvertaken)
+  }
+
   get refused(): readonly RefusedWrite[] {
     return this.#contents.refused
   }
@@ -191,7 +198,7 @@ export class Outbox {
       queued?.()
       outcome = await decided
     }
-    if (outcome instanceof ClientError) throw outcome
+    if (outcome instanceof ClientError) outcome = await this.#failCall(write, outcome)
     return { paths: partsOf(write).map(({ path }) => path), outcome }
   }
 
@@ -348,6 +355,41 @@ export class Outbox {
     this.#broadcast = undefined
   }
 
+  /**
+   * Throws the node's refusal, once it is certain that the write won't take effect by itself. If that can't be ensured,
+   * resolves to the outcome that the caller gets instead.
+   */
+  async #failCall(write: PendingWrite, error: ClientError): Promise<WriteOutcome> {
+    // Later edits of a text need this one, and the user has not been told of a failure.
+    if (isYjsChunk(partsOf(write)[0]!.data)) throw Object.assign(error, { kept: true })
+    const refused = this.refused.find((each) => each.write.stamp === write.stamp)
+    // Another tab has delivered the batch, and only its last addition waits for an entry.
+    if (refused && refused.write.kind !== write.kind) return 'written'
+    const isRetried = await this.#hold(write.stamp).catch((failure: unknown) => {
+      this.#report(failure)
+      return refused !== undefined && (isRetryable(refused) || isShared(refused))
+    })
+    if (isRetried) return 'pending'
+    throw Object.assign(error, { held: true })
+  }
+
+  /** Resolves to true if an automatic retry has begun first. */
+  async #hold(timestamp: bigint): Promise<boolean> {
+    if (this.#holding === undefined) {
+      const timestamps: bigint[] = []
+      const done = Promise.resolve().then(async () => {
+        this.#holding = undefined
+        const retried = await this.#store.hold(timestamps)
+        this.tellTabs()
+        await this.refresh().catch((error: unknown) => this.#report(error))
+        return retried
+      })
+      this.#holding = { timestamps, done }
+    }
+    this.#holding.timestamps.push(timestamp)
+    return (await this.#holding.done).has(timestamp)
+  }
+
   async #discard(chosen: Dismissal): Promise<PendingWrite[]> {
     const retried = await this.#store.dismiss(chosen)
     await this.refresh()
@@ -427,6 +469,9 @@ export class Outbox {
       for (const { stamp } of folded) this.#outcomes.resolve(stamp, 'written')
       for (const { write, partly } of overruled)
         this.#outcomes.resolve(write.stamp, partly ? 'written' : 'overruled')
+      // A write with a client id of its own is a retry already, and waits for the backoff.
+      if (refused.some((each) => isOvertaken(each) && !each.write.client))
+        await this.retry(isOvertaken)
     }
     this.#announce()
   }
@@ -509,6 +554,7 @@ export function tellTabs(
 function listed<T extends { readonly write: PendingWrite }>(kept: T): T {
   const write = { ...asCalled(kept.write) }
   delete write.base
+  delete write.hasFailed
   delete write.seen
   delete write.startId
   return { ...kept, write }
@@ -516,7 +562,7 @@ function listed<T extends { readonly write: PendingWrite }>(kept: T): T {
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {
   const marked = refused
-    .filter((each) => !isFinal(each))
+    .filter((each) => !isGuessDropped(each))
     .map(({ write, error }) => ({ ...write, refused: error }))
   return [...marked, ...writes].sort(byTimestamp).flatMap(partsOf)
 }
@@ -541,6 +587,10 @@ function isRetryable(refused: RefusedWrite): boolean {
 function isDocumentCopy(write: PendingWrite): boolean {
   const { data } = partsOf(write)[0]!
   return isYjsChunk(data) && data.copy === true
+}
+
+function isOvertaken(refused: RefusedWrite): boolean {
+  return refused.error.code === 'SKERRY_STAMP_PASSED' && isRetryable(refused)
 }
 
 function lacksEntry({ error }: RefusedWrite): boolean {

@@ -14,7 +14,7 @@ export type Outcome = WriteOutcome | ClientError
 export function refusedOutcome(refusal: Refusal): Outcome {
   // A copy of the storage has overtaken the write. Nothing is wrong with it, and the client sends it again.
   if (refusal.code === 'SKERRY_STAMP_PASSED') return 'pending'
-  return Object.assign(new ClientError(refusal), { kept: true as const })
+  return new ClientError(refusal)
 }
 
 /** Passes the outcome of each write to the caller who waits for it. Writes are named by their timestamps. */

@@ -10,7 +10,7 @@ import { partsOf } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
 import { foldsOf, isFoldable, withFold } from './folding.ts'
-import { dependentsOf, isCall, isFinal } from './guesses.ts'
+import { dependentsOf, isCall, isGuessDropped } from './guesses.ts'
 import type { OutboxStore, Outgoing } from './outbox-store.ts'
 import type { Outcomes } from './outcomes.ts'
 import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
@@ -153,7 +153,7 @@ export class Sender {
       if (outgoing.writes.length === 0 || this.#hello === undefined) return
       // These were made while a failed call waited for its next try. A refusal has taken its guess away.
       const blocked = dependentsOf(
-        outgoing.refused.filter((each) => !isFinal(each)),
+        outgoing.refused.filter((each) => !isGuessDropped(each)),
         outgoing.writes,
       )
       if (blocked.length > 0) {

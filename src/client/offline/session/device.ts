@@ -299,14 +299,14 @@ export class Device implements Users {
       const { stored, replica, outbox } = session
       await Promise.all([queued, sync?.requeued])
       let move = await session.moveReserved()
-      while (lasts() && outbox.pending > 0) await changed()
+      while (lasts() && outbox.isDelivering) await changed()
       await sync?.started
       if (!lasts()) return false
       if (move?.failure) move = await session.moveReserved()
       if (move && hasLeftUnlisted(move)) throw storageError(move.failure)
       if (this.#hasTakeoverFailed) {
         await this.#retryTakeover()
-        while (lasts() && outbox.pending > 0) await changed()
+        while (lasts() && outbox.isDelivering) await changed()
         if (!lasts()) return false
       }
       await session.rereadLists()

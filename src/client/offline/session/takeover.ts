@@ -144,16 +144,16 @@ export async function adopt(
   // A retry needs a new client id, as in `OutboxStore.requeue`.
   const randomId = takeover.platform.randomHex(32)
   const kept = new Map(work.refused.map((row) => [row.write.stamp, row]))
-  // A refusal of an action is final, and a write that builds on a call is never sent without it.
+  // A refusal of an action is final, a failed call stays held, and a write that builds on a call is never sent without it.
   const along = dependentsOf(
-    work.refused.filter((row) => !isShared(row)),
+    work.refused.filter((row) => !isShared(row) && !row.write.hasFailed),
     writes,
   ).map(({ write }) => write)
   for (const write of fresh) {
     const { refusal } = write
     const client = renamedClient(write.client!, randomId)
     const row = kept.get(write.stamp)
-    const stays = row && (isFinal(row) || (isShared(row) && !along.includes(write)))
+    const stays = row && (isFinal(row) || write.hasFailed || (isShared(row) && !along.includes(write)))
     if (row && (takeover.keepsRefused || (stays && mayRetry(write, takeover))))
       tables.refused.put({ ...row, key: keyOf(write), write: withoutRowFields(write) })
     else if (refusal === undefined || takeover.keepsRefused) tables.outbox.put(outboxRowOf(write))

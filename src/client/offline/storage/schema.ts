@@ -390,6 +390,11 @@ export function outboxRowOf(write: QueuedWrite): OutboxRow {
   }
 }
 
+export function refusedRowOf(write: PendingWrite, error: Refusal): RefusedRow {
+  const held = write.hasFailed && { held: true as const }
+  return { key: keyOf(write), write: withoutRowFields(write), error, ...held }
+}
+
 export function withoutRowFields(write: PendingWrite): PendingWrite {
   const { kind, path, data, stamp, setBack, checked, stepMs, seen, client, outbox, author } = write
   return {
@@ -400,6 +405,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     ...(setBack && { setBack }),
     ...(checked && { checked }),
     ...(write.isDeleted && { isDeleted: true }),
+    ...(write.hasFailed && { hasFailed: true }),
     ...(stepMs !== undefined && { stepMs }),
     ...(seen && { seen }),
     ...(write.base && { base: write.base }),

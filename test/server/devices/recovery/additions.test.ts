@@ -4,7 +4,7 @@ import { emptied } from './scene.ts'
 test('an addition that waits for a recovery says so, and a drop ends its wait', async () => {
   const { node, device } = await emptied({}, { n: 1 })
   const client = await device.visit(node)
-  await expect(client.add('notes/1', { n: 1 })).rejects.toMatchObject({ kept: true })
+  await expect(client.add('notes/1', { n: 1 })).rejects.toMatchObject({ held: true })
   await client.batch([
     { op: 'set', path: 'notes/2', data: 2 },
     { op: 'add', path: 'notes/1', data: { n: 1 } },
