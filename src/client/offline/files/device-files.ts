@@ -1,6 +1,6 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
-import { EVERYTHING } from '../../../core/path.ts'
+import { EVERYTHING, matches } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { type Content, contentOf } from '../../files/content.ts'
@@ -11,8 +11,11 @@ import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
-import { claimKey, claimsOf, type IsKnown, queuedClaims } from '../outbox/references.ts'
-import type { ShownChange } from '../parts.ts'
+import { applyEdits, type EditingWrite, findEdits, isReplaced } from './removals.ts'
+import type { Outgoing } from '../outbox/outbox-store.ts'
+import { isCall } from '../outbox/guesses.ts'
+import { claimKey, claimsOf, claimsOfQueued, type IsKnown, queuedClaims } from '../outbox/references.ts'
+import { partsOf, type ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
 import type { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
@@ -39,7 +42,14 @@ const MAX_REMOVED = 10_000
 /** The statuses which prove that a write was not made. */
 const REFUSED_WRITE = [400, 401, 403, 404, 409, 412, 413, 422]
 
+/** Ends the upload of a file that is no longer wanted. */
+const REPLACED = new Error('the file was replaced during its upload')
+
 interface FilesHost extends OfflineHost {
+  /** Returns the data of an entry as reads show it. */
+  readonly shownAt: (path: string) => string | null | undefined
+  /** Reads the pending and refused writes of all tabs. */
+  readonly unsentWrites: () => Promise<Outgoing>
   readonly lists: KeptLists
   readonly changed: () => void
   /** Makes the other tabs look again which files are unsent or missing. */
@@ -68,6 +78,23 @@ function ignoreUnsupported(error: ClientError): false {
   throw error
 }
 
+/** False if the entry lacks the reference, or the user may not read it. */
+async function isReferenced(
+  transport: FileTransport,
+  path: string,
+  file: FileReference,
+): Promise<boolean> {
+  try {
+    await transport.probe(path, file, false)
+    return true
+  } catch (error) {
+    const { code, status } = error as ClientError
+    if (code === 'SKERRY_FILE_NOT_HERE') return true
+    if (status === 403 || status === 404) return false
+    return ignoreUnsupported(error as ClientError)
+  }
+}
+
 function isToSend(row: FileRow): boolean {
   return row.isUnsent || isCopied(row)
 }
@@ -93,6 +120,8 @@ export class DeviceFiles implements LocalFiles {
   #claims: readonly ClaimRow[] = []
   /** The keys of the claims for which the node had no file when it was last asked. */
   readonly #unattached = new Set<string>()
+  /** The unsent files that this device has taken out of all their entries. They are not sent. */
+  #replaced = new Set<string>()
   /** The files that this connection has sent ahead of their writes. */
   readonly #sentAhead = new Set<string>()
   /** The files and claims that wait for the next try, by hash or key. */
@@ -207,11 +236,33 @@ export class DeviceFiles implements LocalFiles {
     const before = this.#written
     // Spare the writes without files a walk through the whole outbox.
     if ('appended' in change && claimsOf(change.appended).length === 0) return
-    if ('settled' in change && before.size === 0) return
+    if ('settled' in change && before.size + this.#replaced.size === 0) return
     this.#written = queuedClaims(writes)
     // A write has recorded its paths, but a tab that did not know of it yet may have sent the file and cleared them.
     this.#note([...this.#written.values()].filter(({ key }) => !before.has(key)))
-    if (before.size + this.#written.size > 0) this.#wake()
+    if (before.size + this.#written.size + this.#replaced.size > 0) this.#wake()
+  }
+
+  /** Records which files new writes take out of their entries. Call it before reads show those writes. */
+  willShow(writes: readonly PendingWrite[]): void {
+    this.#prepareEdits(writes.filter((write) => !isCall(write)))()
+  }
+
+  /** Compares writes with the shown entries. Returns a function that stores the result. */
+  #prepareEdits(writes: readonly EditingWrite[]): () => void {
+    const edits = findEdits(this.#isUsed ? writes : [], {
+      dataAt: this.#host.shownAt,
+      pathsMatching: (glob) =>
+        [...this.#table.matching(glob), ...this.#written.values()].map(({ path }) => path),
+    })
+    return () => {
+      if (edits.length === 0) return
+      const hashes = [...new Set(edits.map(({ hash }) => hash))]
+      const stored = this.store.update(hashes, (row) => applyEdits(row, edits))
+      this.#noted = Promise.allSettled([this.#noted, stored]).then(() => undefined)
+      // The survey ends an upload that is under way.
+      stored.then(() => this.load()).catch((error: unknown) => this.#fail('', error))
+    }
   }
 
   /**
@@ -219,8 +270,20 @@ export class DeviceFiles implements LocalFiles {
    * @throws SKERRY_STORAGE_FAILED before anything is sent, or the error of `send`
    */
   async writeThrough(drafts: readonly Draft[], send: () => Promise<Written[]>): Promise<Written[]> {
+    const storeEdits = this.#prepareEdits(
+      drafts.flatMap(({ op, path, data }) => (op === 'push' ? [] : { kind: op, path, data })),
+    )
     const claims = claimsOf(drafts)
-    if (claims.length === 0) return send()
+    const results = await (claims.length > 0 ? this.#sendNoted(drafts, claims, send) : send())
+    storeEdits()
+    return results
+  }
+
+  async #sendNoted(
+    drafts: readonly Draft[],
+    claims: readonly ClaimRow[],
+    send: () => Promise<Written[]>,
+  ): Promise<Written[]> {
     this.#sending = claims
     try {
       const undo = await this.#noteAhead(claims).catch((error: unknown) =>
@@ -364,8 +427,10 @@ export class DeviceFiles implements LocalFiles {
 
   async #work(): Promise<void> {
     await this.#remove(await this.#survey())
+    await this.dropReplaced()
     for (const { file } of this.#unsent)
-      await this.#try(file.$file, (transport) => this.#send(transport, file.$file))
+      if (!this.#replaced.has(file.$file))
+        await this.#try(file.$file, (transport) => this.#send(transport, file.$file))
     await this.#sendUnmoved()
     await this.#checkClaims()
     for (const [path, file] of this.#missing.values()) {
@@ -391,6 +456,45 @@ export class DeviceFiles implements LocalFiles {
       this.#isDue ||= spare.length > 0
     }
     if (this.#failures.size === 0) this.#retries = 0
+  }
+
+  /**
+   * Gives up sending the replaced files to which the node has no reference left. Their bytes stay as those of a new
+   * file do, in case the user undoes the change.
+   */
+  async dropReplaced(): Promise<void> {
+    for (const row of this.#unsent.filter(isReplaced)) {
+      const hash = row.file.$file
+      await this.#try(`replaced ${hash}`, async (transport) => {
+        const verdict = await this.#judgeReplaced(transport, row)
+        if (verdict === 'wait') return
+        const own = row.atMs !== 0 && { isUnreferenced: true, atMs: this.#host.platform.nowMs() }
+        const dropped = verdict === 'drop' && { ...own, isUnsent: false, paths: [], author: '' }
+        // A write may have referred to the file meanwhile.
+        await this.store.update([hash], (now) =>
+          isReplaced(now) && now.paths.length === row.paths.length
+            ? { ...dropped, removedFrom: [] }
+            : now,
+        )
+        await this.#survey()
+        this.#wake()
+      })
+    }
+  }
+
+  /** The write that removed the reference may have been refused or overruled, so the node has the last word. */
+  async #judgeReplaced(transport: FileTransport, row: FileRow): Promise<'wait' | 'send' | 'drop'> {
+    const hash = row.file.$file
+    const { writes, refused } = await this.#host.unsentWrites()
+    const touches = (write: PendingWrite) =>
+      partsOf(write).some((part) => row.paths.some((path) => matches(part.path, path)))
+    const refers = (write: PendingWrite) =>
+      claimsOfQueued(write).some((claim) => hashOf(claim) === hash)
+    if (writes.some(touches) || this.#sending.some((claim) => hashOf(claim) === hash)) return 'wait'
+    // The node does not say what a hidden entry refers to, so a refused removal must be seen here.
+    if (refused.some(({ write }) => touches(write) && !refers(write))) return 'send'
+    for (const path of row.paths) if (await isReferenced(transport, path, row.file)) return 'send'
+    return refused.some(({ write }) => refers(write)) ? 'wait' : 'drop'
   }
 
   /** These files may be what fills the device. Once a node has one, the move can evict it. */
@@ -501,19 +605,24 @@ export class DeviceFiles implements LocalFiles {
     }
     // A dismissed write may have left a path that the token can't write.
     const paths = tried.filter((path) => areCovered([path], this.#writable))
-    await transport
+    const isReplacedNow = () => store === this.store && this.#replaced.has(hash)
+    const isEnded = await transport
       .upload({
         file: row.file,
         // Without paths, the node attaches the file only where this user has added the reference.
         paths: isCopied(row) ? [] : paths,
         progressed,
-        read: (start, end) => store.read(row, start, end),
+        read: (start, end) =>
+          isReplacedNow() ? Promise.reject(REPLACED) : store.read(row, start, end),
       })
       .catch((error: ClientError) => {
+        if (error === REPLACED) return true
         // A reader offers the fetched files of recovered entries, of which the node takes only those that it awaits.
         const isOffer = isCopied(row) && !isAhead && this.#writable.length === 0
         if (!isOffer || error.status !== 403) throw error
+        return false
       })
+    if (isEnded) return
     this.#sentAhead[isAhead ? 'add' : 'delete'](hash)
     if (isAhead) return progressed(row.file.size)
     await store.update([hash], (now) => {
@@ -524,6 +633,7 @@ export class DeviceFiles implements LocalFiles {
       const isUnsent = left.length > 0
       return {
         paths: left,
+        removedFrom: [],
         isUnsent,
         atMs: this.#host.platform.nowMs(),
         ...(!isUnsent && { author: '' }),
@@ -569,6 +679,7 @@ export class DeviceFiles implements LocalFiles {
     this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size + this.unmoved.length > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
     this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
+    this.#replaced = new Set(this.#unsent.filter(isReplaced).map(({ file }) => file.$file))
     this.#mayMissMore = this.#host.isLoadingReferences()
     this.#missing = new Map(
       [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
@@ -599,7 +710,12 @@ export class DeviceFiles implements LocalFiles {
     quota.report('files', lacksRoom)
     const unsent = [...this.#unsent, ...this.unmoved.map(({ row }) => row)]
     const hashes = unsent.map(({ file }) => file.$file)
-    const waiting = ['', ...hashes, ...this.#claims.map(({ key }) => key), ...this.#missing.keys()]
+    const waiting = [
+      '',
+      ...hashes.map((hash) => (this.#replaced.has(hash) ? `replaced ${hash}` : hash)),
+      ...this.#claims.map(({ key }) => key),
+      ...this.#missing.keys(),
+    ]
     const unattached = this.#claims.flatMap(({ key, path }) =>
       this.#unattached.has(key) ? path : [],
     )

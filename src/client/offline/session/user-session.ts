@@ -104,6 +104,8 @@ export class UserSession {
       tellTabs: () => this.outbox.tellTabs(),
       moveReserved: () => this.moveReserved(),
       isLoadingReferences: () => this.replica.isLoadingReferences,
+      shownAt: (path) => this.replica.shownAt(path)?.data,
+      unsentWrites: () => stored.writes.outgoing(),
     })
     stored.writes.isKnown = this.files.isKnown
     this.outbox = new Outbox(stored.writes, {
@@ -122,6 +124,7 @@ export class UserSession {
         if (stored.storage.putsAtOnce) await queueUnloadWrites(stored.storage).catch(failed)
       },
       changed: (change) => {
+        if ('appended' in change) this.files.willShow(change.appended)
         this.replica.showWrites(change)
         if (!this.replica.isLoading) this.#tellFiles(change)
         host.changed()
@@ -400,6 +403,7 @@ export class UserSession {
     if (storage.putsAtOnce && (await queueUnloadWrites(storage))) await this.outbox.adopted()
     const { writes, refused } = await this.stored.writes.outgoing()
     await this.files.load()
+    await this.files.dropReplaced()
     return writes.length + refused.length + this.files.unsent
   }
 

@@ -185,6 +185,8 @@ export interface FileRow {
   readonly author?: string
   /** The paths at which this device has written references to it. */
   readonly paths: readonly string[]
+  /** Those of `paths` from which a later write of this device has removed the reference. */
+  readonly removedFrom?: readonly string[]
   /** True from a put until a write refers to the file. */
   readonly isUnreferenced?: boolean
   /** True if its chunks are in the storage of fetched files. */
