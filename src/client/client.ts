@@ -17,6 +17,7 @@ import { type Count, type CountQuery, type Found, type ListQuery } from '../core
 import {
   dateMistake,
   deleteMistake,
+  dismissalMistake,
   listMistake,
   optionsMistake,
   selectionMistake,
@@ -114,6 +115,7 @@ export class Client {
       async (what, pattern, only) => {
         if (what === 'catchUp') return this.#catchUp(this.#scope())
         refuseMistake(selectionMistake(pattern, only))
+        if (what === 'dismiss') refuseMistake(dismissalMistake(pattern, only))
         return this.#offline?.decide(identity.scope, what, pattern, only)
       },
       resolved.name === undefined,

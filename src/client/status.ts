@@ -210,11 +210,14 @@ export class SyncStatus {
 
   /**
    * Permanently discards refused and overruled writes, conflict reports, refused files, and the warnings about
-   * unattached references: all, or those at a path or glob. Waits for an automatic retry that is in flight, which the
-   * node may still accept.
-   * @param only `overruled` or `conflicts` for just that list, `refused` for all the rest, or `files` to keep all writes
-   * @throws SKERRY_RETRY_PENDING if that retry gets no answer
+   * unattached references at a path or glob. Waits for an automatic retry that is in flight, which the node may still
+   * accept.
+   * @param only `overruled` or `conflicts` for just that list, `refused` for all the rest, or `files` to keep all writes.
+   * Only an exact path may go without it.
+   * @throws SKERRY_CALL_MISTAKEN, or SKERRY_RETRY_PENDING if that retry gets no answer
    */
+  dismiss(pattern: string, only?: Undone): Promise<void>
+  dismiss(pattern: string | undefined, only: Undone): Promise<void>
   dismiss(pattern = EVERYTHING, only?: Undone): Promise<void> {
     return this.#decide('dismiss', pattern, only)
   }

@@ -349,7 +349,7 @@ describe('an offline client', () => {
     await pass(250)
     await socket().greet()
     expect(reports()).toMatchObject([report])
-    await client.sync.dismiss()
+    await client.sync.dismiss('**', 'refused')
     await pass()
     expect(reports()).toMatchObject([report, { data: { count: 0 } }])
   })

@@ -71,7 +71,7 @@ class Tablet extends SocketCaller {
     this.isAway = false
     await this.client.sync.caughtUp()
     // A retry of a refused write would change the nodes while they are compared.
-    await this.client.sync.dismiss()
+    await this.client.sync.dismiss('**', 'refused')
     if (this.client.sync.state.pending > 0) await this.settle()
   }
 

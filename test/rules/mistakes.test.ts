@@ -324,10 +324,10 @@ test.each([Promise.resolve({}), { token: 'secret' }, 'secret\n', 'Bearer secret'
 
 test('a dismissal that does not select what it names is refused', async () => {
   const { sync } = connected((await runningNode()).url, { offline: true })
-  for (const given of [['conflicts'], [PATH, 'conflict'], [{ only: 'files' }], [null]])
-    await expect(sync.dismiss(...(given as []))).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  for (const given of [['conflicts'], [PATH, 'conflict'], [{ only: 'files' }], [null], [], ['a/*']])
+    await expect(sync.dismiss(...(given as [string]))).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   await sync.dismiss('files', 'refused')
-  await sync.dismiss()
+  await sync.dismiss(PATH)
 })
 
 test('arguments that change after the call do not change a write', async () => {

@@ -211,7 +211,7 @@ test("the undo of a refused call leaves a colleague's work alone, and a patch of
   const back = await ada.visit(node)
   expect((await node.state.get('seats/a'))!.data).toEqual({ by: 'ada', isPaid: true, note: 'late' })
   expect(refusedOf(back)).toHaveLength(2)
-  await back.sync.dismiss('pay/*')
+  await back.sync.dismiss('pay/*', 'refused')
   expect(refusedOf(back)).toEqual([])
 })
 
@@ -291,7 +291,7 @@ test.each(['fixed', 'dismissed'])(
       held: true,
     })
     expect(await node.state.keys()).toEqual(['notes/1', 'stock/tickets'])
-    if (end === 'dismissed') await client.sync.dismiss('book/*')
+    if (end === 'dismissed') await client.sync.dismiss('book/*', 'refused')
     await client.close()
     run.mockImplementation(book.run)
     if (end === 'dismissed') await runAction(bob, 'book/*', book, { seat: 'a' })
@@ -334,7 +334,7 @@ test.each([
     await runAction(client, 'book/*', book, { seat: 'a' })
     await client.patch('seats/a', { note: 'of Ada' })
     client = await till.visit(node)
-    if (call === 'dismissed') await client.sync.dismiss('book/*')
+    if (call === 'dismissed') await client.sync.dismiss('book/*', 'refused')
     await client.close()
     run.mockImplementation(book.run)
     client = await till.visit(node, { token: tokenOf('bob') })

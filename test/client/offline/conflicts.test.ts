@@ -153,7 +153,7 @@ test.each(['before', 'after'])(
     await client.sync.dismiss('**', 'overruled')
     expect(client.sync.state).toMatchObject({ conflicts: [{ replaced: { note } }], noRoomFor: [] })
     expect(quota.rows.join()).not.toContain('By Ada')
-    await client.sync.dismiss()
+    await client.sync.dismiss('**', 'conflicts')
     expect(client.sync.state.conflicts).toEqual([])
   },
 )

@@ -66,7 +66,7 @@ test('a refused write leaves the outbox with its error, and blocks no other writ
     error: { code: 'SKERRY_PATH_INVALID', status: 400 },
   })
   expect(lastError?.code).toBe('SKERRY_PATH_INVALID')
-  await client.sync.dismiss()
+  await client.sync.dismiss('**', 'refused')
   expect(client.sync.state.refused).toEqual([])
   await expect(client.set('bad//path', 1)).rejects.toMatchObject({ code: 'SKERRY_PATH_INVALID' })
 })

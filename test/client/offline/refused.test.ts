@@ -103,8 +103,9 @@ test('refused writes can be retried or dismissed individually, and permanent ref
     ['bad//a'],
   )
   await client.sync.dismiss('bad//a')
+  await expect(client.sync.dismiss('**')).rejects.toMatchObject({ code: 'SKERRY_CALL_MISTAKEN' })
   expect(refused()).toEqual(['bad//b'])
-  await client.sync.dismiss()
+  await client.sync.dismiss('**', 'refused')
   expect(refused()).toEqual([])
 })
 
@@ -166,7 +167,7 @@ test('a refused file can be dismissed without the refused writes', async () => {
   await expect(client.set('reports/1', 1)).rejects.toMatchObject({ status: 403 })
   await client.set('sales/1', await client.files.put(new Uint8Array(11)))
   await expect.poll(() => sync.state.files.error?.status).toBe(413)
-  await sync.dismiss('**', 'conflict' as never)
+  await expect(sync.dismiss('**', 'conflict' as never)).rejects.toThrow()
   await client.set('sales/2', 1)
   expect(sync.state.files.unsent).toBe(1)
   await sync.dismiss('**', 'files')
@@ -197,7 +198,7 @@ async function beforeRetry({ hasOtherTab = false } = {}) {
 test('dismiss() discards a write whose automatic retry is in flight, but none that is refused later', async () => {
   const { client, sync, cutter } = await beforeRetry()
   await expect.poll(() => sync.state.pending).toBe(1)
-  const calls = [sync.dismiss(), expect(client.set('sales/2', 2)).rejects.toThrow()]
+  const calls = [sync.dismiss('**', 'refused'), expect(client.set('sales/2', 2)).rejects.toThrow()]
   await expect.poll(() => sync.state.pending).toBe(2)
   cutter.mend()
   await Promise.all(calls)
@@ -207,7 +208,7 @@ test('dismiss() discards a write whose automatic retry is in flight, but none th
 test('dismiss() fails if that retry gets no answer', async () => {
   const { sync, cutter } = await beforeRetry()
   await expect.poll(() => sync.state.pending).toBe(1)
-  const dismissed = sync.dismiss()
+  const dismissed = sync.dismiss('**', 'refused')
   cutter.cut()
   await expect(dismissed).rejects.toMatchObject({ code: 'SKERRY_RETRY_PENDING' })
   expect(sync.state.pending).toBe(1)
@@ -216,8 +217,8 @@ test('dismiss() fails if that retry gets no answer', async () => {
 test('dismiss() spares a write that the app has chosen to retry, in any tab', async () => {
   const { sync, otherTab, cutter } = await beforeRetry({ hasOtherTab: true })
   await sync.retry('sales/1')
-  await otherTab!.sync.dismiss()
-  await sync.dismiss()
+  await otherTab!.sync.dismiss('**', 'refused')
+  await sync.dismiss('**', 'refused')
   expect(sync.state.pending).toBe(1)
   // Otherwise each close waits for the delivery.
   cutter.cut()

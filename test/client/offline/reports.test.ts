@@ -48,12 +48,12 @@ test('a report counts once for two tabs, outlasts a restart, and ends when the d
   await tab.get('visits/1')
   expect(reportsAt(node)()).toEqual(['ada 1'])
   await tab.close()
-  await (await device.start(undefined, ada)).sync.dismiss()
+  await (await device.start(undefined, ada)).sync.dismiss('**', 'refused')
   await node.close()
 
   const restarted = await office(onDisk)
   expect((await skerry(restarted, 'status')).stdout).toContain('1 write of ada is refused')
-  await (await device.visit(restarted, ada)).sync.dismiss()
+  await (await device.visit(restarted, ada)).sync.dismiss('**', 'refused')
   await expect.poll(reportsAt(restarted)).toEqual([])
 })
 
@@ -121,7 +121,7 @@ test('a restore brings a report back, until its device connects again', async ()
   await expect.poll(() => node.store.notes('refused/')).toHaveLength(1)
   const [backup, data] = [`${scratchDir()}/backup`, scratchDir()]
   expect(await skerry(node, 'backup', backup)).toMatchObject({ code: 0 })
-  await client.sync.dismiss()
+  await client.sync.dismiss('**', 'refused')
   await node.close()
   expect(await run(['restore', backup, '--data', data])).toMatchObject({ code: 0 })
   const restored = await office({ memory: false, data })

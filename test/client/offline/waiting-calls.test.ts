@@ -48,7 +48,7 @@ test.each<[string, (client: Client) => Promise<unknown>]>([
   ['write', (client) => client.set('sales/1', 1)],
   ['call of an action', (client) => runAction(client, 'sell/*', { run: () => [] }, 1)],
   ['file', (client) => client.files.put(new Uint8Array(1))],
-  ['dismissal', (client) => client.sync.dismiss('sales/*')],
+  ['dismissal', (client) => client.sync.dismiss('sales/*', 'refused')],
 ])('a waiting %s does not pass to the next user', async (_, call) => {
   const { client, signIn, resume, deliveredAs } = await slowPage(ADA)
   const result = call(client).catch((error: unknown) => error)

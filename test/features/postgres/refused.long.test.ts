@@ -43,6 +43,6 @@ test('any server of a store shows, dismisses and withdraws a report of refused w
 
   await device.visit(first)
   await expect.poll(countAt(third)).toBe(1)
-  await (await device.visit(third)).sync.dismiss()
+  await (await device.visit(third)).sync.dismiss('**', 'refused')
   await expect.poll(countAt(first)).toBe(0)
 })
