@@ -359,7 +359,7 @@ export class Client {
     if (this.#offline === undefined) return send(drafts)
     return hasCondition
       ? this.#offline.writeChecked(scope, drafts, send)
-      : this.#offline.write(scope, drafts, options)
+      : this.#offline.write(scope, drafts, options, send)
   }
 
   /**

@@ -60,8 +60,8 @@ export interface SyncState {
   readonly ready: boolean
   /**
    * The lifetime of offline data on this device. `lasting`: indefinitely. `week`: Safari evicts it after seven days
-   * without a visit. `memory`: until the page or process ends. Undefined without offline mode, and until the storage is
-   * open.
+   * without a visit. `memory`: until the page or process ends, so writes need a connection. Undefined without offline
+   * mode, and until the storage is open.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
   /** True if the option `encryption` protects the storage. Absent until the storage is open. */

@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { ClientOptions } from '../../src/client.ts'
-import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { fileStore } from '../../src/client/stores.ts'
 import { Deferred } from '../../src/core/deferred.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
 import { HELLO } from './greeting.ts'
+import { LastingEngine } from './offline/lasting.ts'
 
 await import('../../src/client/files/transfers.ts')
 
@@ -42,7 +42,7 @@ async function tillOfAda(kind: Kind, options: ClientOptions = {}) {
   const app = { token: TOKENS[kind]('ada', serial) as string | Promise<string>, expired: '' }
   const { client, socket, sockets } = await scriptedClient({
     ...(kind !== 'cookie' && { token: () => app.token }),
-    ...(options.offline && { storage: () => Promise.resolve(new MemoryEngine()) }),
+    ...(options.offline && { storage: () => Promise.resolve(new LastingEngine()) }),
     ...options,
   })
   const uploads: unknown[] = []
@@ -269,7 +269,7 @@ test('a waiting write goes on at a node that has another name for the same token
 })
 
 test('caughtUp() fails for a write that is left under a token that no node has seen', async () => {
-  const storage = () => Promise.resolve(Object.assign(new MemoryEngine(), { lasts: true }))
+  const storage = () => Promise.resolve(new LastingEngine())
   const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
   become('bob')
   track(client.refreshUser())
@@ -341,8 +341,8 @@ test("close() counts the writes of a user's former token", async () => {
 })
 
 test("erase() covers the writes of both a user's former and new token", async () => {
-  const engines: MemoryEngine[] = []
-  const storage = () => Promise.resolve((engines[engines.length] = new MemoryEngine()))
+  const engines: LastingEngine[] = []
+  const storage = () => Promise.resolve((engines[engines.length] = new LastingEngine()))
   const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
   const stored = () => engines[0]!.read(['outbox'], async ({ outbox }) => outbox.all())
   await socket().end()
@@ -361,8 +361,8 @@ test("erase() covers the writes of both a user's former and new token", async ()
 test.for([false, true])(
   "erase() just after the greeting finds the user's own storage, with unsent: %s",
   async (unsent) => {
-    const engines: MemoryEngine[] = []
-    const storage = () => Promise.resolve((engines[engines.length] = new MemoryEngine()))
+    const engines: LastingEngine[] = []
+    const storage = () => Promise.resolve((engines[engines.length] = new LastingEngine()))
     const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
     await socket().end()
     await client.set('sales/1', 1)
@@ -494,11 +494,11 @@ test("a return to an earlier user's opaque token ends the present user without a
 test("a write made while the storage opens stays its user's, although the next user's token comes first", async () => {
   const warn = vi.spyOn(console, 'warn').mockReturnValue()
   onTestFinished(() => warn.mockRestore())
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   let [token, opened] = ['ada-1', Promise.resolve()]
   const storage = async (name: string) => {
     await opened
-    return engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    return engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   }
   const start = () => scriptedClient({ offline: true, token: () => token, storage })
   const deliveredAs = async (

@@ -4,6 +4,7 @@ import { greetingJson } from '../../src/core/protocol/greeting.ts'
 import { separated } from '../../src/core/protocol/joined.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { HELLO } from './greeting.ts'
+import { LastingEngine } from './offline/lasting.ts'
 
 // The client loads this on demand, which simulated time would not wait for.
 await import('../../src/client/offline/session/device.ts')
@@ -89,7 +90,8 @@ export async function scriptedClient(options: ClientOptions = {}, urls = ['127.0
       sockets.push(this)
     }
   }
-  const client = connect(urls, { WebSocket, ...options })
+  const storage = options.offline ? { storage: async () => new LastingEngine() } : {}
+  const client = connect(urls, { WebSocket, ...storage, ...options })
   onTestFinished(async () => {
     // The test has closed this client and started another, whose cleanup came first.
     if (!vi.isFakeTimers()) return

@@ -1,13 +1,13 @@
 import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../src/client.ts'
-import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import type { ClientOptions } from '../../src/client/options.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
 import { account, officeWith, signedIn, TEAM_ROLES } from '../features/users/fleet.ts'
 import { AdminApi, TOKENS } from '../features/users/managed.ts'
 import { connected, untilOnline } from './connected.ts'
+import { LastingEngine } from './offline/lasting.ts'
 
 const GLOB = 'teams/*/*'
 
@@ -120,9 +120,9 @@ test('leaving the last team removes its files, and erasing removes the roles', a
   const { office, open, assign } = await board()
   const photo = await office.putFile(new Blob(['red']))
   await office.state.patch('teams/red/red', { photo })
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const stored = async () => {
     const engine = await storage('skerry board')
     return inspect(await engine.read(['record'], ({ record }) => record.all()))

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { ClientOptions } from '../../src/client.ts'
-import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { tokenOf } from '../../src/sim/tills/users.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
+import { LastingEngine } from './offline/lasting.ts'
 
 const FORBIDDEN = { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: 'Forbidden.' } }
 
@@ -33,8 +33,8 @@ async function pageOfAda(options: ClientOptions = {}) {
 
 function slowDisk() {
   let paused: Promise<unknown> | undefined
-  class Slow extends MemoryEngine {
-    override change: MemoryEngine['change'] = async (...given) => {
+  class Slow extends LastingEngine {
+    override change: LastingEngine['change'] = async (...given) => {
       await paused
       return super.change(...given)
     }
@@ -172,8 +172,8 @@ test('a watch that is refused to the next user blocks a set for only 5 s', async
 
 test("a read fails with a code if the next user's storage fails meanwhile", async () => {
   let isBroken = false
-  class Breaking extends MemoryEngine {
-    override change: MemoryEngine['change'] = (...given) =>
+  class Breaking extends LastingEngine {
+    override change: LastingEngine['change'] = (...given) =>
       isBroken ? Promise.reject(new Error('I/O error')) : super.change(...given)
   }
   const storage = () => Promise.resolve(new Breaking())

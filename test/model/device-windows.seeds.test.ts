@@ -2,12 +2,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Client, ClientError, ListQuery } from '../../src/client.ts'
-import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { connected } from '../client/connected.ts'
 import { NOWHERE, tablet } from '../client/offline/tablet.ts'
 import { later } from '../server/devices/recovery/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { firstSeed, runCount } from '../support/tiers.ts'
+import { LastingEngine } from '../client/offline/lasting.ts'
 
 const GLOB = 'chat/*'
 
@@ -158,9 +158,9 @@ test('a window that reaches back only to an own write leaves a gap', async () =>
 })
 
 test('another tab learns of the gap with the new entries', async () => {
-  const [node, engines] = [await runningNode(), new Map<string, MemoryEngine>()]
+  const [node, engines] = [await runningNode(), new Map<string, LastingEngine>()]
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const first = connected(node.url, { offline: 'chat', storage })
   await node.state.set('chat/0', 0)
   await first.list(GLOB)

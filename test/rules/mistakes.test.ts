@@ -325,7 +325,9 @@ test.each([Promise.resolve({}), { token: 'secret' }, 'secret\n', 'Bearer secret'
 test('a dismissal that does not select what it names is refused', async () => {
   const { sync } = connected((await runningNode()).url, { offline: true })
   for (const given of [['conflicts'], [PATH, 'conflict'], [{ only: 'files' }], [null], [], ['a/*']])
-    await expect(sync.dismiss(...(given as [string]))).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+    await expect(sync.dismiss(...(given as [string]))).rejects.toMatchObject(
+      refusal('CALL_MISTAKEN'),
+    )
   await sync.dismiss('files', 'refused')
   await sync.dismiss(PATH)
 })

@@ -3,7 +3,7 @@ import { serial } from '../../core/serial.ts'
 import { clientError } from '../error.ts'
 import type { UserScope } from '../identity.ts'
 import type { Platform } from '../platform.ts'
-import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
+import { nextChange, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from './content.ts'
 import { contentFrom } from './source.ts'
@@ -21,7 +21,7 @@ export interface FilesHost {
   /** The files on this device; undefined without offline mode. */
   readonly local:
     | {
-        putFile(scope: UserScope, file: FileReference, content: Content): Promise<void>
+        putFile(scope: UserScope, file: FileReference, content: Content): Promise<boolean>
         getFile(scope: UserScope, file: FileReference): Promise<Content | undefined>
       }
     | undefined
@@ -52,7 +52,9 @@ export class Transfers {
     const file = await referenceTo(content)
     // This throws if the client was closed meanwhile.
     this.#host.scope()
-    await (this.#host.local?.putFile(scope, file, content) ?? this.#upload(scope, file, content))
+    const { local } = this.#host
+    const isStored = local !== undefined && (await local.putFile(scope, file, content))
+    if (!isStored) await this.#upload(scope, file, content)
     return file
   }
 
@@ -124,8 +126,7 @@ export class Transfers {
 
   #publish(): void {
     const unsentBytes = [...this.#unsentBytes.values()].reduce((sum, bytes) => sum + bytes, 0)
-    this.#host.status.change({
-      files: { ...NO_FILES, unsent: this.#unsentBytes.size, unsentBytes },
-    })
+    const { status } = this.#host
+    status.change({ files: { ...status.state.files, unsent: this.#unsentBytes.size, unsentBytes } })
   }
 }

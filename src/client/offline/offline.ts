@@ -1,3 +1,4 @@
+import { unmarked } from '../../core/action.ts'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { FileReference } from '../../core/file.ts'
 import type { Hello } from '../../core/protocol/greeting.ts'
@@ -6,7 +7,7 @@ import type { Count, Found } from '../../core/query/options.ts'
 import { patternOf } from '../../core/query/target.ts'
 import { snapshotOf } from '../../core/value.ts'
 import type { Entry } from '../entry.ts'
-import { type ClientError, clientError } from '../error.ts'
+import { blocksConnection, type ClientError, clientError } from '../error.ts'
 import type { Content } from '../files/content.ts'
 import type { UserScope } from '../identity.ts'
 import type { SharedWatch } from '../shared-watch.ts'
@@ -163,10 +164,12 @@ export class Offline {
     return (await this.#start()).hasLeftWrites(scope)
   }
 
+  /** Queues writes in the outbox. If that is only in memory, `send` takes them straight to the node instead. */
   async write(
     scope: UserScope,
     drafts: readonly Draft[],
     { commit }: WriteOptions,
+    send: (drafts: readonly Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
     const json = batchJson(drafts)
     assertSendable(json)
@@ -185,10 +188,37 @@ export class Offline {
     this.#queued = all
     try {
       await this.#checked
-      return await this.#change(scope, (session) => session.write(copies, queued))
+      const written = await this.#change(scope, async (session) =>
+        session.isDurable ? session.write(copies, queued) : undefined,
+      )
+      return written ?? (await this.#writeDirectly(copies, send))
     } finally {
       queued()
     }
+  }
+
+  /** Resolves once reads show the result. */
+  async #writeDirectly(
+    drafts: readonly Draft[],
+    send: (drafts: readonly Draft[]) => Promise<Written[]>,
+  ): Promise<Written[]> {
+    this.#assertReachable()
+    // Only an outbox has a use for the guess that follows the call of an action.
+    const sent = unmarked(drafts[0]!.path) === undefined ? drafts : drafts.slice(0, 1)
+    const results = await send(sent)
+    const changed = [...results, ...drafts.slice(sent.length)].map(({ path }) => ({
+      path: unmarked(path) ?? path,
+    }))
+    const replica = this.#device?.latest?.replica
+    await replica?.reread(changed).catch((error: unknown) => this.#failed(error))
+    return results
+  }
+
+  #assertReachable(): void {
+    if (!this.#host.isUnreachable()) return
+    const { lastError } = this.#host.status.state
+    if (blocksConnection(lastError)) throw lastError
+    throw clientError('OFFLINE', 'this device has no durable storage in which a write could wait')
   }
 
   /**
@@ -219,10 +249,16 @@ export class Offline {
 
   readonly saveAtUnload: SaveAtUnload = (entries) => this.#device?.latest?.saveAtUnload(entries)
 
-  async putFile(scope: UserScope, file: FileReference, content: Content): Promise<void> {
-    await this.#change(scope, ({ files }) => files.put(file, content))
+  /** Resolves to false if the storage is only in memory, so that the caller must upload the file. */
+  async putFile(scope: UserScope, file: FileReference, content: Content): Promise<boolean> {
+    const isStored = await this.#change(scope, async ({ files, isDurable }) => {
+      if (isDurable) await files.put(file, content)
+      return isDurable
+    })
+    if (!isStored) this.#assertReachable()
     // The caller would go on to write the reference as the next user.
     if (scope.state === 'ended' && !this.#host.device) throw clientError('USER_CHANGED')
+    return isStored
   }
 
   async getFile(scope: UserScope, file: FileReference): Promise<Content | undefined> {

@@ -2,6 +2,12 @@ import type * as Y from 'yjs'
 import type { Client } from '../client.ts'
 import type { ClientError } from '../error.ts'
 import type { Platform } from '../platform.ts'
+import type { SyncState } from '../status.ts'
+
+/** True if writes can wait on the device. */
+export function hasOutbox({ storage }: SyncState): boolean {
+  return storage !== undefined && storage !== 'memory'
+}
 
 /** The state and services that the parts of a provider share. */
 export interface ProviderHost {

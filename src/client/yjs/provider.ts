@@ -16,7 +16,7 @@ import { Compactor } from './compactor.ts'
 import { documentError } from './error.ts'
 import { ProviderEmitter } from './events.ts'
 import { DELETION_MARKER } from './format.ts'
-import type { ProviderHost } from './host.ts'
+import { hasOutbox, type ProviderHost } from './host.ts'
 import { OverruledEdits } from './overruled.ts'
 import { claim } from './owner.ts'
 import { StoredChunks } from './stored.ts'
@@ -263,9 +263,9 @@ export class SkerryProvider extends ProviderEmitter {
   }
 
   get #mayAutosave(): boolean {
-    const { online, ready, storage } = this.#host.client.sync.state
-    const lacksOutbox = ready && !storage
-    return this.#host.isCurrent() && (online || !lacksOutbox)
+    const { state } = this.#host.client.sync
+    const lacksOutbox = state.ready && !hasOutbox(state)
+    return this.#host.isCurrent() && (state.online || !lacksOutbox)
   }
 
   #autosave(seal: boolean): void {

@@ -3,7 +3,7 @@ import type { ClientError } from '../error.ts'
 import type { UnloadEntry } from '../unload.ts'
 import { documentError } from './error.ts'
 import { type Chunk, decode, encode, encodeCopy } from './format.ts'
-import type { ProviderHost } from './host.ts'
+import { hasOutbox, type ProviderHost } from './host.ts'
 import type { StoredChunks } from './stored.ts'
 import { missingFrom } from './updates.ts'
 
@@ -107,10 +107,11 @@ export class Writer {
   /** Starts all writes before it returns, so they belong to the present user. Resolves once all edits are stored. */
   async save(seal: boolean): Promise<void> {
     const { client, report } = this.#host
-    const { online, storage } = client.sync.state
+    const { online } = client.sync.state
+    const mayQueue = hasOutbox(client.sync.state)
     this.checkConnection()
     // Without an outbox, sealing the entry would wait for a connection.
-    if (!storage && !online && this.#open?.isInterrupted) this.abandonEntry()
+    if (!mayQueue && !online && this.#open?.isInterrupted) this.abandonEntry()
     // Only a new edit brings back a document whose entries are all gone.
     if (this.#stored.hasVanished && !this.hasBuffered) this.abandonEntry()
     else if (this.#stored.mayLack && this.hasEdited) this.#addMissing()
@@ -123,7 +124,7 @@ export class Writer {
       }
       // Waiting writes may go to different nodes, so none of them may depend on replacing another.
       this.#writeEntry(seal || (this.#node === undefined && client.canFailOver))
-      if (!online && storage && this.hasRoom) this.#copyDocument()
+      if (!online && mayQueue && this.hasRoom) this.#copyDocument()
     } else if (seal && this.#open && this.hasRoom) this.#writeEntry(true)
     await this.finished()
   }

@@ -165,6 +165,7 @@ class Season {
       await sync.caughtUp()
       this.#prices.noteListed(sync.state.refused)
       await sync.dismiss('prices/*', 'refused')
+      await retryHeld(client, 'sales/*')
     }
     await this.#resultOf(`${process.name} does not catch up`, settle())
     await this.#until(`${process.name} holds writes or lacks files of ${user}`, () => {

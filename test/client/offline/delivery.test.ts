@@ -104,7 +104,9 @@ describe('a refused write', () => {
   })
 
   test('is retried with pauses that grow to an hour, and start again on a new connection', async () => {
-    const { env, outbox, connect, queue, pass, seconds } = await outboxOf(() => refusal('FORBIDDEN', 403))
+    const { env, outbox, connect, queue, pass, seconds } = await outboxOf(() =>
+      refusal('FORBIDDEN', 403),
+    )
     await queue()
     const pauses = [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 3600, 3600]
     for (const pause of pauses) await pass(pause * 1000, pause * 500)

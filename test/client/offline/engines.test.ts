@@ -176,7 +176,7 @@ describe('a database that the browser has closed and emptied', () => {
 
 test('users get numbered storages, but no new one if the choice can not be saved', async () => {
   const keep = vi.fn(() => Promise.resolve())
-  const storage = async () => Object.assign(new MemoryEngine(), { keep })
+  const storage = async () => Object.assign(new MemoryEngine(), { keep, lasts: true })
   const host = { platform: system, name: 's', storage } as unknown as OfflineHost
   const storages = new Storages(host, (write) => write())
   const choose = async (key: string) => (await storages.select({ base: 's', key })).name

@@ -3,17 +3,17 @@ import { createRoot } from 'react-dom/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { effectScope } from 'vue'
 import type { ClientOptions } from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import * as react from '../../../src/react.ts'
 import * as vue from '../../../src/vue.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
 import { lineTo } from './tablet.ts'
+import { LastingEngine } from './lasting.ts'
 
 const opensOnlyFirst: ClientOptions['storage'] = async (name) => {
   if (name.endsWith(' 2')) throw new Error('disk I/O error')
-  return new MemoryEngine()
+  return new LastingEngine()
 }
 
 test.each<[string, ClientOptions]>([

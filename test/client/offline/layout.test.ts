@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { tokenOf } from '../../features/files/scene.ts'
@@ -9,6 +8,7 @@ import { runningNode } from '../../server/running.ts'
 import { Quota } from './quota.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
 import { loadFrozen } from './frozen.ts'
+import { LastingEngine } from './lasting.ts'
 
 const released = await releasedClient('abd2df5e')
 const NOTES = { 1: 'one', 2: 'two', 3: 'three' }
@@ -35,9 +35,9 @@ const reading = (...paths: string[]) => tokenFileOf({ ada: [{ verbs: ['read'], p
 
 /** A browser whose tabs, of either release, share one storage. */
 function browser(options: current.ClientOptions = {}) {
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const all = { WebSocket, offline: 'app', storage, keep: ['articles/*'], ...options }
   const open = (build: typeof current, url = NOWHERE, more = {}) => {
     const tab = build.connect(url, { ...all, ...more })
@@ -59,7 +59,7 @@ function browser(options: current.ClientOptions = {}) {
     return lists.map((list) => list && (list.complete ? dataOf(list) : 'partial'))
   }
   const rows = async () => {
-    const read = (engine: MemoryEngine) => engine.read(['copies'], ({ copies }) => copies.all())
+    const read = (engine: LastingEngine) => engine.read(['copies'], ({ copies }) => copies.all())
     const all = await Promise.all([...engines.values()].map(read))
     return all.flat() as { pattern: string; lines?: string; generation?: string }[]
   }

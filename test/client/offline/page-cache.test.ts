@@ -2,13 +2,14 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { PageCache } from '../../../src/client/offline/page-cache.ts'
-import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import type { Engine } from '../../../src/client/offline/storage/engine.ts'
 import { IndexedEngine } from '../../../src/client/offline/storage/indexeddb.ts'
 import { STORAGE_MAP_KEY } from '../../../src/client/offline/storage/schema.ts'
 import { withLock } from '../../../src/client/offline/tabs.ts'
 import type { Globals } from '../../../src/client/platform.ts'
 import { system } from '../../../src/client/system.ts'
 import { NOWHERE } from './tablet.ts'
+import { LastingEngine } from './lasting.ts'
 
 /** A window without channels to other tabs. */
 function cachingWindow() {
@@ -31,9 +32,9 @@ function openPage(storage: (name: string) => Promise<Engine>, user?: { token: st
 
 describe('a page that returns from the back/forward cache', () => {
   async function twoPages() {
-    const engines = new Map<string, MemoryEngine>()
+    const engines = new Map<string, LastingEngine>()
     const storage = async (name: string) =>
-      engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+      engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
     const first = openPage(storage)
     await first.client.set('notes/1', 'private')
     first.fire('pagehide')
@@ -77,9 +78,9 @@ describe('a page that returns from the back/forward cache', () => {
 })
 
 test('a page that was left while it chose its storage passes no write to the next user', async () => {
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const engine = await storage('skerry app')
   const change = engine.change.bind(engine)
   let wake: (() => void) | undefined

@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { runningNode } from '../../server/running.ts'
@@ -10,12 +9,13 @@ import { Quota } from './quota.ts'
 import { sqlDatabase } from './sql-database.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
 import { RELEASES, ADA, reading, isEarly, untilGreeted } from './early-answers.ts'
+import { LastingEngine } from './lasting.ts'
 
 const byCode = (code: string) => ({ where: { code } })
 const idsOf = (entries: readonly current.Entry[] = []) => entries.map(({ index }) => index)
 
 test.each([
-  ['memory', async () => new MemoryEngine()],
+  ['memory', async () => new LastingEngine()],
   ['SQLite', () => current.sqliteStorage(sqlDatabase(':memory:'))('till')],
 ])('a till in %s finds, shows and sells articles before it has loaded them', async (_, engine) => {
   const [node, browser] = [await stockedNode(), browserOn(await engine())]
@@ -72,9 +72,9 @@ test('early answers are migrated, and searches and lookups by a migrated field w
 })
 
 test('an encrypted device answers after reading a few rows', async () => {
-  const [node, engines] = [await stockedNode(), new Map<string, MemoryEngine>()]
+  const [node, engines] = [await stockedNode(), new Map<string, LastingEngine>()]
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const { open } = browserOn(undefined, { storage, encryption: { key: () => new Uint8Array(32) } })
   const first = open(node.url)
   await first.sync.caughtUp()

@@ -215,7 +215,7 @@ describe('the storage of a user', () => {
     await pass(1999)
     expect(client.sync.state).toMatchObject({ ready: false, storage: undefined })
     await pass(1)
-    expect(client.sync.state).toMatchObject({ ready: true, storage: 'memory' })
+    expect(client.sync.state).toMatchObject({ ready: true, storage: 'lasting' })
   })
 
   test.for([
@@ -225,11 +225,11 @@ describe('the storage of a user', () => {
   ] as const)('warns of its risks if the token function %s', async ([, token, shown]) => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
     onTestFinished(() => warn.mockRestore())
-    await scriptedClient({ offline: true, ...(token && { token }) })
+    await scriptedClient({ offline: true, storage: undefined, ...(token && { token }) })
     await pass(1)
     const count = (text: string) =>
       warn.mock.calls.filter(([one]) => `${one}`.includes(text)).length
-    expect([count("last user's offline data"), count('lost when the app closes')]).toEqual([
+    expect([count("last user's offline data"), count('writes need a connection')]).toEqual([
       shown,
       1,
     ])

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { arrives, photo } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
+import { LastingEngine } from './lasting.ts'
 
 test.each(
   (['5e9ff9c4', 'abd2df5e'] as const).flatMap(
@@ -21,9 +21,9 @@ test.each(
     const [writer, sender] = await Promise.all(
       names.map(async (name) => (name === 'this version' ? current : releasedClient(name))),
     )
-    const engines = new Map<string, MemoryEngine>()
+    const engines = new Map<string, LastingEngine>()
     const storage = async (name: string) =>
-      engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+      engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
     const open = (build: typeof writer, url: string) => {
       const client = build!.connect(url, {
         WebSocket,

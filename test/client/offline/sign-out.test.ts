@@ -1,11 +1,11 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, connect } from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 import { loadFrozen } from './frozen.ts'
+import { LastingEngine } from './lasting.ts'
 
 const ADA = 'ada-0123456789abcdef'
 const OFFLINE = { code: 'SKERRY_OFFLINE' }
@@ -16,9 +16,9 @@ async function scene(release: string) {
   const tokenFile = await tokenFileOf({ ada: [{ verbs: ['read', 'write'] }] })
   const node = await runningNode({ tokenFile })
   await node.state.set('sales/1', 'delivered')
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   let client: Client | undefined
   onTestFinished(async () => void (await client?.close()))
   const start = async (url: string | string[], token: string | ((node: string) => string)) => {

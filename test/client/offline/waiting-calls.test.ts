@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Client, type ClientOptions, connect, runAction } from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { tokenOf } from '../../../src/sim/tills/users.ts'
 import { pass, scriptedClient, type ScriptedSocket } from '../scripted.ts'
+import { LastingEngine } from './lasting.ts'
 
 const [ADA, BOB] = [tokenOf('ada'), tokenOf('bob')]
 
@@ -11,8 +11,8 @@ async function slowPage(token: string, options: ClientOptions = {}) {
   let paused: Promise<void> | undefined
   let release!: () => void
   const pause = () => void (paused = new Promise((resolve) => (release = resolve)))
-  class Slow extends MemoryEngine {
-    override change: MemoryEngine['change'] = async (...given) => {
+  class Slow extends LastingEngine {
+    override change: LastingEngine['change'] = async (...given) => {
       await paused
       return super.change(...given)
     }
@@ -128,11 +128,11 @@ test('with `device`, a waiting write and file pass to the next user, as stored o
 })
 
 test('a write at the start is kept if the token is rotated while the storage opens', async () => {
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   let opening = Promise.resolve()
   const storage = async (name: string) => {
     await opening
-    if (!engines.has(name)) engines.set(name, new MemoryEngine())
+    if (!engines.has(name)) engines.set(name, new LastingEngine())
     return engines.get(name)!
   }
   let token = 'first'

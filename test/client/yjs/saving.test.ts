@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { system } from '../../../src/client/system.ts'
 import { simulate } from '../../../src/sim/scenario.ts'
 import type { Shop } from '../../../src/sim/tills/shop.ts'
@@ -8,6 +7,7 @@ import { connected } from '../connected.ts'
 import { NOWHERE } from '../offline/tablet.ts'
 import { open } from './editor.ts'
 import { GLOB, TextDevice, withNodes } from './model.ts'
+import { LastingEngine } from '../offline/lasting.ts'
 
 /** Plays a test in simulated time. The device has saved `a`, and a new device must read `ab` in the end. */
 async function play(steps: (world: World, device: TextDevice, shop: Shop) => Promise<void>) {
@@ -75,7 +75,7 @@ test('a refused compaction is reported and dismissed', () =>
   }))
 
 test('saves slow down as the outbox fills, and leave its last 3,000 places to other writes', async () => {
-  const client = connected(NOWHERE, { offline: 'app', storage: async () => new MemoryEngine() })
+  const client = connected(NOWHERE, { offline: 'app', storage: async () => new LastingEngine() })
   const after = vi.fn((_delayMs: number) => () => undefined)
   const { type, save, provider, errors } = await open(client, { platform: { ...system, after } })
   const delayAt = async (pending: number) => {

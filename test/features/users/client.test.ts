@@ -3,7 +3,6 @@ import { runInThisContext } from 'node:vm'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { LinkProxy } from '../../../src/testing.ts'
 import { blocks } from '../../guides/blocks.ts'
 import { directory } from '../../server/directory.ts'
@@ -12,6 +11,7 @@ import { machineEnv } from '../../../src/server/machine/env.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { officeWith, passwordOf, account, statusWith, tokenFileWith } from './fleet.ts'
 import { system } from '../../../src/client/system.ts'
+import { LastingEngine } from '../../client/offline/lasting.ts'
 
 const users = [await account('ada'), await account('bob')]
 const as = (name: string) => ({ name, password: passwordOf(name) })
@@ -176,9 +176,9 @@ test.each([
 test('a tab that is signed in delivers the writes and files of a tab whose token has ended', async () => {
   const { office } = await officeWith({ people: users })
   const { token } = await signIn(office.url, as('ada'))
-  const engines = new Map<string, MemoryEngine>()
+  const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const line = await lineTo(office.url)
   const signedIn = opened(line.url, { offline: 'tabs', storage, token })
   await signedIn.sync.caughtUp()

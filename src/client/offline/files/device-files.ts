@@ -14,7 +14,13 @@ import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
 import { applyEdits, type EditingWrite, findEdits, isReplaced } from './removals.ts'
 import type { Outgoing } from '../outbox/outbox-store.ts'
 import { isCall } from '../outbox/guesses.ts'
-import { claimKey, claimsOf, claimsOfQueued, type IsKnown, queuedClaims } from '../outbox/references.ts'
+import {
+  claimKey,
+  claimsOf,
+  claimsOfQueued,
+  type IsKnown,
+  queuedClaims,
+} from '../outbox/references.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
 import type { KeptLists } from '../replica/kept-lists.ts'

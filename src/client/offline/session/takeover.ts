@@ -153,7 +153,8 @@ export async function adopt(
     const { refusal } = write
     const client = renamedClient(write.client!, randomId)
     const row = kept.get(write.stamp)
-    const stays = row && (isFinal(row) || write.hasFailed || (isShared(row) && !along.includes(write)))
+    const stays =
+      row && (isFinal(row) || write.hasFailed || (isShared(row) && !along.includes(write)))
     if (row && (takeover.keepsRefused || (stays && mayRetry(write, takeover))))
       tables.refused.put({ ...row, key: keyOf(write), write: withoutRowFields(write) })
     else if (refusal === undefined || takeover.keepsRefused) tables.outbox.put(outboxRowOf(write))

@@ -69,6 +69,8 @@ export class UserSession {
   checked: Promise<void> | undefined
   /** Resolves once the entries are in memory. Nothing is synced before that. */
   loaded = Promise.resolve()
+  /** False if the storage is only in memory. It then takes no write and no unsent file. */
+  isDurable = false
   readonly #host: SessionHost
   readonly #inOrder = serial()
   /** Orders the reads and changes of the named lists. */
@@ -163,7 +165,8 @@ export class UserSession {
     const { stored, replica, files, setAside } = this
     const { platform, status, quota, failed } = this.#host
     quota.activeUser = undefined
-    const storage = lifetimeOf(platform, await stored.storage.isDurable())
+    this.isDurable = await stored.storage.isDurable()
+    const storage = lifetimeOf(platform, this.isDurable)
     if (storage !== status.state.storage) warnIfTemporary(platform, storage)
     status.change({ storage, encrypted: this.#host.encryption !== undefined })
     try {

@@ -14,14 +14,14 @@ export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['st
   return isWebKit(globals) && !isInstalled ? 'week' : 'lasting'
 }
 
-/** Warns the app's developer that unsent writes can be lost, in case the app ignores `sync.state.storage`. */
+/** Warns the app's developer that writes can't wait offline, or not for long, in case the app ignores `sync.state.storage`. */
 export function warnIfTemporary({ globals }: Platform, lifetime: SyncState['storage']): void {
   if (lifetime === 'lasting') return
-  const when =
+  const problem =
     lifetime === 'week'
-      ? 'after seven days without a visit, unless the app is installed'
-      : "when the app closes, since IndexedDB is unavailable and the option 'storage' gives no durable one"
-  globals.console?.warn(`Skerry: unsent writes are lost ${when}; see sync.state.storage`)
+      ? 'unsent writes are lost after seven days without a visit, unless the app is installed'
+      : "writes need a connection, since IndexedDB is unavailable and the option 'storage' gives no durable one"
+  globals.console?.warn(`Skerry: ${problem}; see sync.state.storage`)
 }
 
 interface StorageSettings {
