@@ -32,6 +32,7 @@ export type {
   Conditions,
   ConflictingWrite,
   OverruledWrite,
+  PatchOptions,
   PendingWrite,
   RefusedWrite,
   WriteOptions,

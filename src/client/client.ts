@@ -15,16 +15,12 @@ import { type Amounts, serializable } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import { type Count, type CountQuery, type Found, type ListQuery } from '../core/query/options.ts'
 import {
-  dateMistake,
-  deleteMistake,
   dismissalMistake,
   listMistake,
   optionsMistake,
   selectionMistake,
   watchMistake,
 } from '../core/mistakes/arguments.ts'
-import { cursorWarning } from '../core/mistakes/cursor.ts'
-import { timeMistake } from '../core/query/milliseconds.ts'
 import { Connection, retryDelayMs } from './connection.ts'
 import { type Entry, timestampOf } from './entry.ts'
 import { blocksConnection, type ClientError, clientError, errorIn, refuseMistake } from './error.ts'
@@ -54,6 +50,7 @@ import {
   isConditional,
   sendWrites,
   withConditions,
+  type PatchOptions,
   type WriteOptions,
   type WriteOutcome,
   type Written,
@@ -70,7 +67,6 @@ export class Client {
   readonly #connection: Connection
   readonly #urls: readonly string[]
   readonly #requests: Requests
-  readonly #warn: (message: string) => void
   readonly #watches = new Map<string, SharedWatch>()
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of rooms and of offline mode's own subscriptions, by request id. */
@@ -102,7 +98,6 @@ export class Client {
     const resolved = resolveClientOptions(url, options, platform)
     this.#platform = platform
     this.#urls = resolved.urls
-    this.#warn = resolved.warn
     this.#placeholders = new Placeholders(platform)
     const identity = (this.#identity = new Identity(
       {
@@ -270,7 +265,7 @@ export class Client {
    * await client.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name', limit: 50 })
    */
   async list<T = unknown>(glob: string, options?: ListQuery<NoInfer<T>>): Promise<Found<Entry<T>>> {
-    const target = this.#targetFor(glob, options)
+    const target = targetFor(glob, options)
     assertText(target)
     refuseMistake(listMistake(glob))
     return (await this.#read('list', target)) as Found<Entry<T>>
@@ -284,7 +279,7 @@ export class Client {
    */
   async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
     refuseMistake(optionsMistake(options))
-    const target = this.#targetFor(glob, { ...options, count: true })
+    const target = targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
     if (this.#offline) return this.#offline.count(scope, target)
@@ -314,7 +309,7 @@ export class Client {
    * Applies a JSON merge patch (RFC 7396) to the data at a path. A null value removes its field.
    * @throws ClientError
    */
-  patch(path: string, changes: unknown, options?: WriteOptions): Promise<Written> {
+  patch(path: string, changes: unknown, options?: PatchOptions): Promise<Written> {
     return this.#write({ op: 'patch', path, data: changes }, options)
   }
 
@@ -335,7 +330,6 @@ export class Client {
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
     if (typeof options === 'function')
       throw clientError('CLIENT_OPTION_INVALID', 'options', "use 'where', not a function")
-    refuseMistake(deleteMistake(pattern, options))
     return (await this.#write({ op: 'delete', path: pattern }, options)).outcome
   }
 
@@ -349,10 +343,6 @@ export class Client {
     const scope = this.#scope()
     if (writes.length === 0) return []
     const drafts = withConditions([...writes], options)
-    for (const draft of drafts) {
-      if (draft.op === 'patch') refuseMistake(dateMistake(draft.data))
-      if (draft.op === 'delete') refuseMistake(deleteMistake(draft.path, draft))
-    }
     const hasCondition = drafts.some(isConditional)
     if (!hasCondition) this.#placeholders.assertAllowed(drafts)
     const send = (checked: readonly Draft[]) => sendWrites(this.#requests, scope, checked, options)
@@ -388,10 +378,7 @@ export class Client {
     failed?: (error: ClientError) => void,
   ): Watch<readonly Entry<T>[], ClientError>
   watch(pattern: string, ...given: unknown[]): Watch<unknown, ClientError> {
-    const target = this.#targetFor(
-      pattern,
-      typeof given[0] === 'object' ? (given.shift() ?? {}) : {},
-    )
+    const target = targetFor(pattern, typeof given[0] === 'object' ? (given.shift() ?? {}) : {})
     refuseMistake(watchMistake(given))
     const [listener, failed] = given as [
       ((value: unknown) => void)?,
@@ -603,14 +590,6 @@ export class Client {
     }
     // A token that no node has seen keeps its storage when it is replaced.
     if (scope.joined) await assertNothingLeft()
-  }
-
-  #targetFor(pattern: string, options: object | undefined): string {
-    const target = targetFor(pattern, options)
-    refuseMistake(optionsMistake(options) ?? timeMistake(options))
-    const warning = cursorWarning(options)
-    if (warning) this.#warn(warning)
-    return target
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<Found<Entry>> {

@@ -1,16 +1,20 @@
 import { fieldsIn } from '../core/json.ts'
+import { optionsMistake } from '../core/mistakes/arguments.ts'
+import { cursorMistake } from '../core/mistakes/cursor.ts'
 import { isGlob } from '../core/path.ts'
+import { timeMistake } from '../core/query/milliseconds.ts'
 import { type Found, type Source, withSource } from '../core/query/options.ts'
 import { patternOf, targetOf } from '../core/query/target.ts'
 import { readValue, type StateEntry } from '../core/value.ts'
-import { clientError } from './error.ts'
+import { clientError, refuseMistake } from './error.ts'
 import type { Entry } from './entry.ts'
 
 /**
  * Encodes a path or glob and its query options as one string, the target of a read or watch.
- * @throws SKERRY_CLIENT_OPTION_INVALID
+ * @throws SKERRY_CLIENT_OPTION_INVALID, SKERRY_CALL_MISTAKEN
  */
 export function targetFor(pattern: string, options: object | undefined): string {
+  refuseMistake(optionsMistake(options) ?? timeMistake(options ?? {}) ?? cursorMistake(options))
   try {
     const target = targetOf(pattern, options)
     if (target === pattern || isGlob(pattern)) return target

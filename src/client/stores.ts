@@ -1,9 +1,10 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
+import { optionsMistake } from '../core/mistakes/arguments.ts'
 import type { ListQuery } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
-import { ClientError, clientError } from './error.ts'
+import { ClientError, clientError, refuseMistake } from './error.ts'
 import type { Resettable } from './files/files.ts'
 import { targetFor } from './find.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
@@ -55,6 +56,7 @@ interface HookOptions<T> extends ListQuery<T> {
 }
 
 export function watchTarget(path: string, options: object | undefined): string {
+  refuseMistake(optionsMistake(options))
   return targetFor(path, options && { ...options, keepPreviousValue: undefined })
 }
 

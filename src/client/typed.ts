@@ -17,7 +17,14 @@ import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
 import type { KeptList } from './kept-list.ts'
-import type { Conditions, WriteOptions, WriteOutcome, Written } from './writes.ts'
+import type {
+  Conditions,
+  PatchFormat,
+  PatchOptions,
+  WriteOptions,
+  WriteOutcome,
+  Written,
+} from './writes.ts'
 
 // Types only. `S` maps paths and globs to the types of their data, and `P` is the path of a call.
 
@@ -38,7 +45,7 @@ export type ValueAt<S, P> = string extends P
     : TypedEntry<DataAt<S, P>> | null
 
 /** One write of a batch. */
-export type BatchWrite<S> = Conditions & PlainWrite<S>
+export type BatchWrite<S> = Conditions & PatchFormat & PlainWrite<S>
 
 /** One write of an action. */
 export type ActionWrite<S> =
@@ -56,6 +63,7 @@ export type MisspeltIn<S, W> = unknown extends S | W
 
 /** One write of a batch, whose data is checked by its own path `P`. */
 type WriteAt<S, P> = Conditions &
+  PatchFormat &
   (
     | { readonly op: 'delete'; readonly path: P }
     | { readonly op: 'set' | 'push'; readonly path: P; readonly data: NoInfer<DataAt<S, P>> }
@@ -114,7 +122,7 @@ interface TypedMethods<S> {
   patch<P extends string>(
     path: Known<S, P>,
     changes: NoInfer<Patch<DataAt<S, P>>>,
-    options?: WriteOptions,
+    options?: PatchOptions,
   ): WrittenAt<S, P>
   add<P extends string>(
     path: Known<S, P>,

@@ -1,11 +1,12 @@
 import type { CommitLevel } from '../core/commitment.ts'
+import { conditionMistake } from '../core/mistakes/arguments.ts'
 import { isGlob } from '../core/path.ts'
 import { batchRequest, withSettings, writeRequest } from '../core/protocol/requests.ts'
 import type { Where } from '../core/query/options.ts'
 import { exactJson } from '../core/query/target.ts'
 import { jsonOf } from '../core/value.ts'
 import { type Entry, timestampOf } from './entry.ts'
-import { clientError, type Refusal } from './error.ts'
+import { clientError, type Refusal, refuseMistake } from './error.ts'
 import type { UserScope } from './identity.ts'
 import type { Requests } from './requests.ts'
 
@@ -26,8 +27,18 @@ export interface Conditions {
   readonly where?: Where | undefined
 }
 
+export interface PatchFormat {
+  /**
+   * Applies a patch exactly as RFC 7396 says, although it replaces an array or has a key such as `$inc`. In a batch,
+   * give it to all patches or to none. Default: such a patch is refused as a mistake.
+   */
+  readonly form?: 'merge-patch' | undefined
+}
+
+export interface PatchOptions extends WriteOptions, PatchFormat {}
+
 /** A write as the application requested it, before the client assigns a timestamp. */
-export interface Draft extends Conditions {
+export interface Draft extends Conditions, PatchFormat {
   readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
   readonly path: string
   readonly data?: unknown
@@ -126,18 +137,34 @@ export interface ConflictingWrite {
 }
 
 /**
- * Moves the conditions among the options of a call into its write.
- * @throws SKERRY_CLIENT_OPTION_INVALID for an unknown option, or a condition on several writes
+ * Moves the conditions and the form among the options of a call into its write.
+ * @throws SKERRY_CALL_MISTAKEN; SKERRY_CLIENT_OPTION_INVALID for an unknown option, or a condition on several writes
  */
 export function withConditions(drafts: readonly Draft[], options: WriteOptions): readonly Draft[] {
+  for (const given of [options, ...drafts]) refuseMistake(conditionMistake(given))
   for (const [name, value] of Object.entries(options) as [string, unknown][]) {
     if (value === undefined || name === 'commit' || name === 'commitTimeoutMs') continue
-    assertCondition(name)
+    if (name !== 'form') assertCondition(name)
     if (drafts.length > 1 || name in drafts[0]!)
       throw clientError('CLIENT_OPTION_INVALID', name, 'in a batch, give it to each write')
     drafts = [{ ...drafts[0]!, [name]: value }]
   }
+  assertForms(drafts)
   return drafts
+}
+
+/** A request says only once for all its patches whether the node is to check them. */
+function assertForms(drafts: readonly Draft[]): void {
+  const named = drafts.filter(({ form }) => form !== undefined)
+  if (named.some(({ op, form }) => op !== 'patch' || form !== 'merge-patch'))
+    throw clientError('CLIENT_OPTION_INVALID', 'form', "only a patch takes it, as 'merge-patch'")
+  if (named.length > 0 && drafts.some(isCheckedPatch))
+    throw clientError('CLIENT_OPTION_INVALID', 'form', 'in a batch, give it to all patches')
+}
+
+/** True for a patch that is refused if it is a mistake. */
+export function isCheckedPatch({ op, form }: Draft): boolean {
+  return op === 'patch' && form === undefined
 }
 
 export function isConditional(draft: Draft): boolean {
@@ -156,11 +183,11 @@ export async function sendWrites(
   drafts: readonly Draft[],
   { commit, commitTimeoutMs: timeoutMs }: WriteOptions,
 ): Promise<Written[]> {
-  const { op, path } = drafts[0]!
-  const isBatch = drafts.length > 1 || isConditional(drafts[0]!)
+  const { op, path, form } = drafts[0]!
+  const isBatch = drafts.length > 1 || form !== undefined || isConditional(drafts[0]!)
   const fields = isBatch ? batchRequest(batchJson(drafts)) : fieldsOf(drafts[0]!)
   const tellsDeleted = (isBatch && drafts.some(isGlobDelete)) || undefined
-  const checked = (isBatch && drafts.some((draft) => draft.op === 'patch')) || undefined
+  const checked = (isBatch && drafts.some(isCheckedPatch)) || undefined
   assertSendable(fields)
   const request = withSettings(fields, { commit, timeoutMs, tellsDeleted, checked })
   const answer = await requests.ask(scope, request, false)
@@ -196,7 +223,7 @@ export function batchJson(drafts: readonly Draft[]): string {
   return `[${texts.join()}]`
 }
 
-function fieldsOf({ op, path, data, ...rest }: Draft): string {
+function fieldsOf({ op, path, data, form: _, ...rest }: Draft): string {
   if (!OPS.includes(op)) throw clientError('CLIENT_OPTION_INVALID', 'op', 'it is unknown')
   assertText(path)
   const request = writeRequest(op, path, op === 'delete' ? undefined : jsonText(data))

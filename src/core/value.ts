@@ -63,32 +63,24 @@ export function readValue(pattern: string, text: string): Value {
  * Serializes a value as JSON. Undefined object fields are left out, as by `JSON.stringify`. Any other part that
  * `JSON.stringify` would silently change or drop causes an error.
  * @throws TypeError or RangeError for undefined, a function, a symbol, a BigInt, a non-finite number, a hole in an
- * array, a Map, a Set, a Blob, a buffer, a circular reference, or too deep nesting
+ * array, an invalid Date, an Error, a Map, a Set, a Blob, a buffer, a circular reference, or too deep nesting
  */
 export function jsonOf(value: unknown): string {
   if (isPlain(value, PLAIN_DEPTH)) return JSON.stringify(value)
-  // Arrays are checked as a whole, so an undefined part here is an object's field.
-  const text = JSON.stringify(asserted(value, 'it'), (name, part: unknown) =>
-    part === undefined ? part : asserted(part, name === '' ? 'it' : `'${name}'`),
-  ) as string | undefined
+  const text = JSON.stringify(asserted(value, 'it'), assertField) as string | undefined
   if (text === undefined) throw new TypeError('it is undefined')
   return text
 }
 
-/** Describes the first part of a value that `JSON.stringify` silently changes or drops, such as `is NaN`. */
-export function lossIn(value: unknown): string | undefined {
-  if (isPlain(value, PLAIN_DEPTH)) return undefined
-  let loss: string | undefined
-  JSON.stringify(value, function (this: Record<string, unknown>, name, part: unknown) {
-    if (part instanceof Error) loss ??= 'is an Error'
-    if (part === null && isInvalidDate(this[name])) loss ??= 'is an invalid Date'
-    if (part !== undefined) loss ??= faultOf(part)
-    return part
-  })
-  return loss
+/** A replacer for `JSON.stringify`, which passes the result of a field's `toJSON` as `part`. */
+function assertField(this: Record<string, unknown>, name: string, part: unknown): unknown {
+  const label = name === '' ? 'it' : `'${name}'`
+  if (part === null && isInvalidDate(this[name])) throw new TypeError(`${label} is an invalid Date`)
+  // Arrays are checked as a whole, so an undefined part here is an object's field.
+  return part === undefined ? part : asserted(part, label)
 }
 
-export function isInvalidDate(value: unknown): boolean {
+function isInvalidDate(value: unknown): boolean {
   return Object.prototype.toString.call(value) === '[object Date]' && Number.isNaN(Number(value))
 }
 
@@ -148,6 +140,7 @@ function faultOfObject(value: object | null): string | undefined {
   if (value instanceof Map || value instanceof Set) return 'is a Map or Set'
   if (value === null || 'toJSON' in value) return undefined
   const type = Object.prototype.toString.call(value).slice(8, -1)
+  if (value instanceof Error || type === 'Error') return 'is an Error; write its message instead'
   if (ArrayBuffer.isView(value) || /^(Blob|File|(Shared)?ArrayBuffer)$/.test(type))
     return `is binary (${type}); store it by files.put, and write its reference`
   // Built-in objects such as a Map have no fields, so JSON would lose their content.

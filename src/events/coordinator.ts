@@ -4,9 +4,10 @@ import { ReplicaSender } from './put/replica-sender.ts'
 import type { CommitLevel } from './placement/commit.ts'
 import { Emitter } from '../core/emitter.ts'
 import { quoted } from '../core/errors/excerpt.ts'
-import { BATCH_ITEM_MISTAKE, eventMistake } from '../core/mistakes/events.ts'
+import { BATCH_ITEM_MISTAKE } from '../core/mistakes/events.ts'
 import { othersIn, unknownOptionMistake } from '../core/mistakes/options.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
+import { jsonOf } from '../core/value.ts'
 import {
   type BatchHandler,
   checkDelivery,
@@ -318,7 +319,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const result = new Promise<PutResult>((resolve, reject) => {
       // Check the key first, so that a call with only an event reports the missing key.
       if (typeof key !== 'string') throw skerryError('EVENTS_KEY_INVALID', quoted(key))
-      this.#put({ replica: { key, text: this.#textOf(event) }, level, resolve, reject })
+      this.#put({ replica: { key, text: eventText(event, jsonOf) }, level, resolve, reject })
     })
     if (!listener) return result
     // An exception in the callback must not fail the put.
@@ -348,7 +349,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     level?: CommitLevel,
   ): Promise<PromiseSettledResult<PutResult>[]> {
     const texts = events.map((item) => {
-      const text = this.#textOf(item.event)
+      const text = eventText(item.event, jsonOf)
       if (othersIn(item, ['event', 'key']).length > 0) refuseMistake(BATCH_ITEM_MISTAKE)
       return { key: item.key, text }
     })
@@ -626,12 +627,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     await this.#decommission?.settled()
     await this.settled()
     this.#puts.close()
-  }
-
-  #textOf(event: unknown): string {
-    const text = eventText(event)
-    refuseMistake(eventMistake(event))
-    return text
   }
 
   #put(request: PutRequest): void {

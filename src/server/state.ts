@@ -9,7 +9,6 @@ import { Quota } from '../state/quota.ts'
 import { ActionPause } from '../state/action-pause.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict } from '../sync/options.ts'
-import { warningOnce } from '../core/warning-once.ts'
 import type { Principal } from './access/access.ts'
 import { isNode } from './access/policy.ts'
 import { logFailedAction, silent, warnOperator } from './log.ts'
@@ -62,10 +61,8 @@ export function stateOn(
         "reads under a permission with 'where' scan the whole glob; name its fields by --index, which serves no glob with a read filter",
       ),
   })
-  return new ValueState(
-    text,
-    (path, error) => logger.warn({ err: error, path }, 'a listener of a watch threw'),
-    warningOnce((message) => warnOperator(options.logger, {}, message)),
+  return new ValueState(text, (path, error) =>
+    logger.warn({ err: error, path }, 'a listener of a watch threw'),
   )
 }
 

@@ -8,20 +8,20 @@ import {
   followPages,
 } from '../core/follow.ts'
 import { TimeSlice } from '../core/time-slice.ts'
-import { serializable, snapshotOf, type StateEntry } from '../core/value.ts'
+import { isObject, serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
-import { optionsMistake, watchMistake } from '../core/mistakes/arguments.ts'
+import { conditionMistake, watchMistake } from '../core/mistakes/arguments.ts'
 import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
-import { timeMistake } from '../core/query/milliseconds.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import type { TextChange } from './feed/feed.ts'
 import { valueOf } from './rules/filters.ts'
 import { Mirror } from './live/mirror.ts'
 import type { HistoryOptions, PathVersion } from './reads/history-reader.ts'
+import { checkReadOptions } from './reads/options.ts'
 import { listName, queryOf } from './reads/range.ts'
-import { rangeOf, READ_OPTIONS, ValueReads, type VersionedEntry } from './reads/value-reads.ts'
+import { rangeOf, ValueReads, type VersionedEntry } from './reads/value-reads.ts'
 import type { State, TransactionOptions } from './state.ts'
 import {
   formOf,
@@ -88,8 +88,8 @@ export class ValueState {
   readonly #reads: ValueReads
   readonly #mirrors = new Map<string, Mirror>()
 
-  constructor(text: State, listenerFailed: ListenerFailed, warn?: (message: string) => void) {
-    this.#reads = new ValueReads(text, text.parts, warn)
+  constructor(text: State, listenerFailed: ListenerFailed) {
+    this.#reads = new ValueReads(text, text.parts)
     this.text = text
     this.#listenerFailed = listenerFailed
   }
@@ -133,7 +133,9 @@ export class ValueState {
    * @param glob or `**` for everything, the default
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
-  keys(glob?: string): Promise<string[]> {
+  keys(glob?: string): Promise<string[]>
+  async keys(glob?: string, options?: unknown): Promise<string[]> {
+    if (isObject(options)) refuseMistake('keys() takes no options; use list')
     return this.text.keys(glob)
   }
 
@@ -190,7 +192,8 @@ export class ValueState {
     options: ValuePatchOptions = {},
   ): Promise<VersionedEntry<T>> {
     const data = jsonText(changes)
-    const form = formOf(changes, options.form)
+    refuseMistake(conditionMistake(options))
+    const form = formOf(options.form)
     return this.#reads.versioned<T>(await this.text.patch(path, data, { ...options, ...form }))
   }
 
@@ -200,11 +203,12 @@ export class ValueState {
    * @throws what {@link ValueState.patch} throws
    * @example await state.add('stock/lamp', { left: -1 })
    */
-  add<T = unknown>(
+  async add<T = unknown>(
     path: string,
     amounts: Amounts,
     options: WriteOptions = {},
   ): Promise<VersionedEntry<T>> {
+    refuseMistake(conditionMistake(options))
     return this.patch<T>(path, amounts, { ...options, form: 'add' })
   }
 
@@ -354,11 +358,10 @@ export class ValueState {
   ): Watch<readonly StateEntry<T>[], SkerryError>
   watch(pattern: string, ...given: unknown[]): Watch<unknown, SkerryError> {
     const options = typeof given[0] === 'object' ? (given.shift() ?? {}) : {}
+    refuseMistake(watchMistake(given))
+    checkReadOptions('list', options)
     const range = rangeOf(options)
-    refuseMistake(unknownOptionMistake('list', range, READ_OPTIONS.list))
-    refuseMistake(watchMistake(given) ?? optionsMistake(options) ?? timeMistake(range))
     const name = listName(pattern, queryOf(range))
-    this.#reads.checkCursor(options)
     const mirror =
       this.#mirrors.get(name) ??
       new Mirror(

@@ -44,14 +44,6 @@ test('reads and writes go over one socket, and times are exact', async () => {
   expect(server.status().sockets).toBe(1)
 })
 
-test('a list of a path without a * has the entry there, or nothing', async () => {
-  const server = await runningNode()
-  const client = connected(server.url)
-  expect(await client.list('settings')).toEqual([])
-  await client.set('settings', { theme: 'dark' })
-  expect(await client.list('settings')).toEqual([await client.get('settings')])
-})
-
 test('an error of the node is an error of the client, with code and status', async () => {
   const server = await runningNode()
   const client = connected(server.url)
@@ -288,7 +280,7 @@ test('a list of more than 100 MiB leaves the other watches of its client alone',
     socket.on('message', (data: Buffer) => {
       for (const request of separated(data.toString())) {
         const { id, path } = JSON.parse(request) as { id: number; path: string }
-        if (path === 'pieces') continue
+        if (path === 'pieces' || path === 'strict') continue
         socket.send(`${id}\n{"snapshot":true,"version":"1","data":[`, { fin: false })
         if (path === 'large/*') socket.send(large, { binary: false, fin: false })
         socket.send(']}', { fin: true })

@@ -1,15 +1,12 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Entry, ListQuery } from '../../src/client.ts'
-import { silent } from '../../src/server/log.ts'
 import { runningNode } from '../server/running.ts'
 import { connected } from './connected.ts'
 
 test.each(['node', 'client', 'device'])(
-  "a %s pages after an entry's JSON, and warns of a cursor without the sorted field",
+  "a %s pages after an entry's JSON, and refuses a cursor without the sorted field",
   async (kind) => {
-    const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
-    onTestFinished(() => warn.mockRestore())
-    const node = await runningNode({ logger: { ...silent, warn } })
+    const node = await runningNode()
     for (const n of [3, 1, 4, 2]) await node.state.set(`a/${n}`, { n })
     await node.state.patch('a/3', { done: true })
     const client = connected(node.url, {
@@ -28,8 +25,6 @@ test.each(['node', 'client', 'device'])(
     const after = { path: 'a/2', created: 1n }
     await list({ orderBy: '$path', after })
     await list({ orderBy: 'n', after: { ...after, data: { n: 2 } } })
-    expect(JSON.stringify(warn.mock.calls)).not.toContain("'after'")
-    await list({ orderBy: 'n', after })
-    expect(JSON.stringify(warn.mock.calls)).toContain("'after' lacks 'n'")
+    await expect(list({ orderBy: 'n', after })).rejects.toThrow("'after' lacks 'n'")
   },
 )

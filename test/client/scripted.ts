@@ -23,12 +23,12 @@ interface Request {
 /** A socket whose node is played by the test. */
 export class ScriptedSocket extends EventTarget {
   readyState = 1
-  /** The requests, without the one for pieces that begins each connection. They arrive a microtask after their call. */
+  /** The requests, without the settings that begin each connection. They arrive a microtask after their call. */
   readonly sent: Request[] = []
 
   send(text: string): void {
     const requests = separated(text).map((request) => JSON.parse(request) as Request)
-    this.sent.push(...requests.filter(({ path }) => path !== 'pieces'))
+    this.sent.push(...requests.filter(({ path }) => path !== 'pieces' && path !== 'strict'))
   }
 
   close(): void {

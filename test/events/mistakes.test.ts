@@ -26,7 +26,5 @@ test('a node refuses an unknown option of a consumer or a repair, and a lossy ba
   expect(() => events.consume('a', () => undefined, unknown)).toThrow('as a mistake')
   expect(() => events.consumeBatches('a', {} as never)).toThrow('as a mistake')
   await expect(events.repair(unknown)).rejects.toThrow('as a mistake')
-  await expect(events.putMany([{ key: generateKey(), event: [NaN] }])).rejects.toThrow(
-    'as a mistake',
-  )
+  await expect(events.putMany([{ key: generateKey(), event: [NaN] }])).rejects.toThrow('is NaN')
 })

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import type { Client } from '../../src/client.ts'
 import type { ClientOptions } from '../../src/client/options.ts'
 import { generateKey } from '../../src/events.ts'
@@ -12,7 +13,14 @@ import { Caller, tokenFileOf } from './caller.ts'
 // Each mistake is tried through each interface that can express it.
 
 const [PATH, GLOB] = ['tasks/1', 'tasks/*']
-const TASK = { status: 'open', kind: 'secret', price: { net: 10 }, items: [{ n: 0 }, { n: 1 }] }
+const TASK = {
+  status: 'open',
+  kind: 'secret',
+  price: { net: 10 },
+  items: [{ n: 0 }, { n: 1 }],
+  tags: ['bug', 'ui'],
+  scores: [0, 0],
+}
 const TICK = { items: { 1: { done: true } } }
 const MS = Date.UTC(2026, 0)
 
@@ -33,7 +41,7 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'an empty JSON Patch': ['RRRR+', 'patch', PATH, []],
   'another array as patch': ['RRRRR', 'patch', PATH, ['secret']],
   'a number over a number': ['RRRRR', 'patch', 'tasks/count', 7],
-  'a named format': ['..+..', 'patch', PATH, 7, { form: 'merge-patch' }],
+  'a named format': ['+++..', 'patch', PATH, 7, { form: 'merge-patch' }],
   'an item by its index': ['RRR+R', 'patch', PATH, TICK],
   'all items by their indexes': ['RRR+R', 'patch', PATH, { items: { 0: { n: 0 }, 1: { n: 5 } } }],
   'one whole item by its index': ['RRR+R', 'patch', PATH, { items: { 0: { n: 0 } } }],
@@ -41,7 +49,45 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'an index behind an operator': ['RRRRR', 'patch', PATH, { $inc: 1, ...TICK }],
   'a missing index': ['RRRRR', 'patch', PATH, { items: { 2: { done: true } } }],
   'a number at an index': ['RRRRR', 'patch', PATH, { items: { 1: 5 } }],
-  'an array turned into a map': ['+++R+', 'patch', PATH, { items: { oil: {} } }],
+  'an array turned into a map': ['RRRRR', 'patch', PATH, { items: { oil: {} } }],
+  'a key added to an array': ['RRRRR', 'patch', PATH, { tags: { urgent: true } }],
+  'an array turned into a set': ['+++R+', 'patch', PATH, { tags: { bug: true, ui: true } }],
+  'an array replaced on purpose': ['+++..', 'patch', PATH, { tags: {} }, { form: 'merge-patch' }],
+  'an index that equals the elements': ['RRR+R', 'patch', PATH, { scores: { 0: 5 } }],
+  'an object over an entry that is an array': ['RRRRR', 'patch', 'tasks/list', { a: 1 }],
+  'a dotted key of a new field': ['RRRRR', 'patch', PATH, { 'price.gross': 12 }],
+  'a dotted key that removes': ['RRRRR', 'patch', PATH, { 'price.net': null }],
+  'dots in nested keys': ['+++++', 'patch', PATH, { price: { 'net.2026': 1 }, 'kind.of': 1 }],
+  'an invalid Date in a set': ['RRR..', 'set', PATH, { dates: [new Date(NaN)] }],
+  'an Error in a push': ['RRR..', 'push', GLOB, { error: Object.assign(new Error(), { code: 1 }) }],
+  'ifMatch: undefined in a set': ['RRR..', 'set', PATH, {}, { ifMatch: undefined }],
+  'ifMatch: undefined in a patch': ['RRR..', 'patch', PATH, { a: 1 }, { ifMatch: undefined }],
+  'ifMatch: undefined in an addition': ['RRR..', 'add', PATH, { a: 1 }, { ifMatch: undefined }],
+  'ifMatch: undefined in a delete': ['RRR..', 'delete', PATH, { ifMatch: undefined }],
+  'ifMatch: undefined beside ifNoneMatch': [
+    '+.+..',
+    'set',
+    'tasks/new',
+    {},
+    { ifMatch: undefined, ifNoneMatch: '*' },
+  ],
+  'options of a set that are not awaited': ['RRR..', 'set', PATH, {}, Promise.resolve({})],
+  'options of a patch that are not awaited': [
+    'RRR..',
+    'patch',
+    PATH,
+    { a: 1 },
+    Promise.resolve({}),
+  ],
+  'a version in the place of options': ['RRR..', 'add', PATH, { a: 1 }, 7],
+  'a condition without where': ['RRR..', 'list', GLOB, { status: 'done' }],
+  'URLSearchParams as a query': ['RRR..', 'list', GLOB, new URLSearchParams('where=a:1')],
+  'a shortened entry as after': [
+    'RRR..',
+    'list',
+    GLOB,
+    { orderBy: 'kind', after: { path: PATH, created: 1n } },
+  ],
   'a dotted key': ['RRRRR', 'patch', PATH, { 'price.net': 12 }],
   'an operator': ['RRRRR', 'patch', PATH, { price: { net: { $inc: 1 } } }],
   'harmless keys': ['+++++', 'patch', PATH, { 'a.b': 1, $schema: 1, price: { 1: {} } }],
@@ -67,6 +113,12 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'where: undefined': ['RRR..', 'delete', GLOB, { where: undefined }],
   'a misspelt field': ['R.RRR', 'delete', GLOB, { where: { staus: { ne: 'open' } } }],
   'swapped letters': ['R.RR.', 'delete', GLOB, { where: { 'pirce.net': { notIn: [9, 10] } } }],
+  'a missing field with exists': [
+    '+.++.',
+    'delete',
+    GLOB,
+    { where: { $or: [{ done: { exists: false } }, { done: { ne: true } }] } },
+  ],
   'a field of some entries': ['+.+++', 'delete', GLOB, { where: { status: { ne: 'open' } } }],
   'a subtree': ['RRRRR', 'delete', 'tasks/**'],
   'milliseconds in a list': ['RRRRR', 'list', GLOB, { where: { $created: { gt: MS } } }],
@@ -89,6 +141,7 @@ async function reset(state: Server['state'] | Client): Promise<void> {
   await state.delete(GLOB)
   await state.set(PATH, TASK)
   await state.set('tasks/count', 1)
+  await state.set('tasks/list', [1])
 }
 
 function consoleWarnings(): string[] {
@@ -208,6 +261,69 @@ test('a field that an earlier mistake has left can be removed', async () => {
   expect((await state.patch(PATH, { 'price.net': null, $inc: null })).data).toEqual(TASK)
 })
 
+test('a named form replaces an array, alone and in a batch, also from an outbox', async () => {
+  const node = await filledNode()
+  const form = 'merge-patch'
+  for (const api of [node.state, connected(node.url), connected(node.url, { offline: true })]) {
+    await reset(node.state)
+    await api.patch(PATH, { tags: { urgent: true } }, { form })
+    await api.batch([
+      { op: 'patch', path: PATH, data: TICK, form },
+      { op: 'set', path: 'tasks/2', data: 1 },
+    ])
+    expect((await node.state.get(PATH))!.data).toEqual({ ...TASK, ...TICK, tags: { urgent: true } })
+  }
+})
+
+test('a client lets no patch of a batch go unchecked because another names its form', async () => {
+  const node = await filledNode()
+  const tick = { op: 'patch', path: PATH, data: TICK } as const
+  const writing = connected(node.url).batch([{ ...tick, data: {}, form: 'merge-patch' }, tick])
+  await expect(writing).rejects.toThrow('give it to all patches')
+})
+
+test('transactions, restores and JSON text are checked too', async () => {
+  const { state } = await filledNode()
+  const { version } = (await state.get(PATH))!
+  for (const call of [
+    () => state.transaction(() => [{ op: 'set', path: PATH, data: 1, ifMatch: undefined }]),
+    () => state.restore(PATH, version, { ifMatch: undefined }),
+    () => state.keys(...([GLOB, { where: { status: 'done' } }] as unknown as [])),
+    () => state.text.batch([{ op: 'delete', path: GLOB, where: undefined }]),
+    () => state.text.patch(PATH, '{"price.net":12}'),
+    () => state.text.list(GLOB, { status: 'done' } as object),
+    () => state.text.count(GLOB, { from: BigInt(MS) }),
+  ])
+    await expect(call(), String(call)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  expect(await state.get(PATH)).toMatchObject({ version })
+})
+
+test('a list and its socket refuse what would not narrow them, but no cache buster or version', async () => {
+  const node = await filledNode()
+  const subscribe = (query: string) =>
+    new Promise((resolve) => {
+      const socket = new WebSocket(`${node.url.replace('http', 'ws')}/${GLOB}?${query}`)
+      onTestFinished(() => socket.terminate())
+      socket.on('message', () => resolve('snapshot')).on('error', ({ message }) => resolve(message))
+    })
+  for (const query of ['status=done', 'where[status]=done', 'search=open', `from=${MS}`]) {
+    await expect(send(node, `GET ${GLOB}?${query}`), query).rejects.toMatchObject(refusal(''))
+    expect(await subscribe(query), query).toContain('400')
+  }
+  expect(await send(node, `GET ${GLOB}?where=status:open&_=${MS}`)).toHaveLength(1)
+  expect(await subscribe(`v=1887c92e6cf6c80105402438&t=${MS}`)).toBe('snapshot')
+})
+
+test("a POST refuses a patch's content type, and ignores the parameters of a page", async () => {
+  const node = await filledNode()
+  for (const form of ['merge-patch', 'json-patch', 'add']) {
+    const posting = send(node, `POST ${PATH}`, {}, { 'content-type': `application/${form}+json` })
+    await expect(posting).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  }
+  expect((await node.state.get(PATH))!.data).toEqual(TASK)
+  expect(await send(node, `POST ${PATH}?utm_source=mail`, {})).toEqual({ index: '1' })
+})
+
 test('a batch is checked against the results of its earlier writes', async () => {
   const node = await filledNode()
   const device = await disconnected(node, { keep: [GLOB] })
@@ -234,6 +350,7 @@ test('the node checks the patch of a device that lacks the entry', async () => {
   const device = connected(node.url, { offline: true })
   await untilOnline(device)
   await expect(device.patch(PATH, TICK)).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  await expect(device.patch('tasks/list', { a: 1 })).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
   expect((await node.state.get(PATH))!.data).toEqual(TASK)
 })
 
@@ -299,7 +416,7 @@ test('filters that only check, or return the data, pass', async () => {
       filters: { [GLOB]: { write, delete: () => true } },
     })
     await node.state.text.set(PATH, '{ "b": -0, "1": 1e999, "__proto__": [1.0, null] }')
-    expect(await node.state.delete(GLOB)).toBe(2)
+    expect(await node.state.delete(GLOB)).toBe(3)
   }
 })
 
@@ -391,11 +508,6 @@ describe('events and cluster', () => {
     'a misspelt id in a URL': post('cluster/drain?ID=gone'),
     'a member under any name': post('cluster/reset', { who: 'other' }),
     'a misspelt id of a decommission': post('events/decommission?node=other'),
-    'an Error': put(Object.assign(new Error('secret'), { code: 1 })),
-    'a Map': put(new Map()),
-    'a promise': put(Promise.resolve()),
-    NaN: put([NaN]),
-    'an invalid Date': put(new Date(NaN)),
     'a field beside an object': post('events/batch', [{ ...record, event: {} }]),
     'an unknown option of a scan': (node) => node.events.scan({ since: 1 } as never).next(),
     'an unknown parameter of a scan': (node) => send(node, 'GET _skerry/events?since=1'),
@@ -422,6 +534,14 @@ describe('events and cluster', () => {
     }
     await post('cluster/leave?id=other')(node)
     expect(node.cluster.status().members.map(({ id }) => id)).toEqual(['own'])
+    expect((await node.events.scan().next()).done).toBe(true)
+  })
+
+  test('refuse an event that JSON would change', async () => {
+    const node = await member()
+    const error = Object.assign(new Error('secret'), { code: 1 })
+    for (const value of [error, new Map(), Promise.resolve(), [NaN], new Date(NaN)])
+      await expect(put(value)(node)).rejects.toMatchObject(refusal('JSON_INVALID'))
     expect((await node.events.scan().next()).done).toBe(true)
   })
 

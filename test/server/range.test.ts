@@ -26,7 +26,7 @@ test('a list can be limited by number and by time, to the nanosecond', async () 
   expect(await list(`from=${BASE + 999n}`)).toEqual([999])
   expect(await list(`to=${BASE - 1n}`)).toEqual([])
   expect(await list('limit=5000&order=asc')).toEqual(Array.from({ length: 1000 }, (_, n) => n))
-  expect(await list('order=desc&unknown=1')).toHaveLength(1000)
+  expect(await list('order=desc&_=1')).toHaveLength(1000)
 })
 
 const emptyNode = sharedNode()

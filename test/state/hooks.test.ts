@@ -16,8 +16,8 @@ test('write and delete filters learn the name of an authenticated caller only', 
   })
   for (const authenticated of [true, false]) {
     const [path, data, by] = ['a/1', '{}', { name: 'ada', authenticated, may: () => true }]
-    for (const op of ['set', 'patch', 'delete'] as const)
-      await state.perform({ op, path, data, by })
+    for (const op of ['set', 'patch'] as const) await state.perform({ op, path, data, by })
+    await state.perform({ op: 'delete', path, by })
     await state.perform({ op: 'push', path: 'a/*', data, by })
     await state.perform({ op: 'delete', path: 'a/*', by })
     await state.batch([{ op: 'set', path: 'a/2', data: data.padEnd(40_000), by }])

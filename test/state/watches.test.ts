@@ -25,7 +25,9 @@ describe.each(Object.entries(FILTERS))('with %s', (_, filters) => {
     await made.pass()
     const expectCurrent = async () => {
       for (const [at, [pattern, options]] of WATCHES.entries()) {
-        const listed = await made.values.list(pattern, options)
+        const listed = pattern.includes('*')
+          ? await made.values.list(pattern, options)
+          : [(await made.values.get(pattern)) ?? []].flat()
         expect([watches[at]!.value ?? []].flat().map(({ path, data }) => [path, data])).toEqual(
           listed.map(({ path, data }) => [path, data]),
         )

@@ -178,7 +178,10 @@ export class Offline {
       throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
     }
     // The outbox gets a copy, since the caller may change its objects.
-    const copies = JSON.parse(json) as Draft[]
+    const copies = (JSON.parse(json) as Draft[]).map((copy, at) => ({
+      ...copy,
+      form: drafts[at]!.form,
+    }))
     let queued!: () => void
     const [before, own] = [this.#queued, new Promise<void>((resolve) => (queued = resolve))]
     const all: Promise<unknown> = own.then(async () => {

@@ -43,7 +43,7 @@ export const stateErrors = {
     status: 400,
     message: (field: string, glob: string) =>
       `no entry of '${excerpt(glob)}' has '${excerpt(field)}', so the condition matches all entries; ` +
-      'nothing was deleted. Check its spelling, or use exists to delete entries that lack it',
+      'nothing was deleted. Check its spelling, or name it with exists too, to delete entries that lack it',
   },
   RANGE_INVALID: {
     status: 400,

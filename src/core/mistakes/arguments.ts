@@ -1,31 +1,17 @@
 import { isGlob } from '../path.ts'
-import { isInvalidDate, isObject } from '../value.ts'
+import { isObject } from '../value.ts'
 
 // The mistakes that JSON would hide from a node, so that the caller's process has to find them. Every browser loads this.
 
-/** Finds an invalid `Date` in a merge patch. */
-export function dateMistake(patch: unknown): string | undefined {
-  const values = new Set([patch])
-  for (const value of values) {
-    if (!isObject(value)) continue
-    if (isInvalidDate(value))
-      return 'an invalid Date in a patch removes its field; pass a valid one, or null'
-    if (!('toJSON' in value))
-      for (const inner of Object.values(value)) if (isObject(inner)) values.add(inner)
-  }
-  return undefined
-}
-
-/** Finds options of a delete that are meant to narrow it, but don't. */
-export function deleteMistake(pattern: unknown, options: unknown = {}): string | undefined {
-  if (Object.prototype.toString.call(options) !== '[object Object]')
-    return "the options of a delete must be an object; put an id in the path, or use 'where'"
-  return isGlob(String(pattern)) &&
-    isObject(options) &&
-    'where' in options &&
-    options['where'] === undefined
-    ? "a delete whose 'where' is undefined would remove all entries; leave it out to delete all"
-    : undefined
+/** Finds options of a write, or fields of a write in a batch, that are meant to narrow it, but don't. */
+export function conditionMistake(options: unknown = {}): string | undefined {
+  if (!isObject(options)) return `options must be an object; put an id in the path, or use 'where'`
+  const isUndefined = (name: string) => name in options && options[name] === undefined
+  if (isUndefined('where'))
+    return "'where' is undefined, so the write would have no condition; leave it out to delete all"
+  if (isUndefined('ifMatch') && options['ifNoneMatch'] === undefined)
+    return "'ifMatch' is undefined, so the write would have no condition; leave it out to write over any version"
+  return optionsMistake(options)
 }
 
 export function listMistake(pattern: string): string | undefined {
@@ -41,11 +27,11 @@ export function watchMistake(listeners: readonly unknown[]): string | undefined 
     : undefined
 }
 
-/** Finds a value in the place of options that has no fields, and so counts as no options. */
+/** Finds a value in the place of options that has no such fields, and so would count as no options. */
 export function optionsMistake(options: unknown, name = 'options'): string | undefined {
-  const [, type] = /(Promise|Map|Function)]/.exec(Object.prototype.toString.call(options)) ?? []
-  if (!type) return undefined
-  return `a ${type} as ${name} is ignored; ${type === 'Promise' ? 'await it' : 'pass a plain object'}`
+  const type = Object.prototype.toString.call(options).slice(8, -1)
+  if (/^(Object|Module|Undefined|Null)$/.test(type)) return undefined
+  return `${name} can't be of the type ${type}; ${type === 'Promise' ? 'await it' : 'pass a plain object'}`
 }
 
 /** Finds a token with which no WebSocket opens. That would look like a node that does not answer. */

@@ -3,8 +3,8 @@ import type { ListQuery } from '../query/options.ts'
 import { termsIn } from '../query/terms.ts'
 import { isObject } from '../value.ts'
 
-/** Warns of an `after` that was cut down so far that it lacks a sorted field. A whole entry may lack one. */
-export function cursorWarning(options: object | undefined): string | undefined {
+/** Finds an `after` that was cut down so far that it lacks a sorted field. A whole entry may lack one. */
+export function cursorMistake(options: object | undefined): string | undefined {
   const { after, orderBy } = (options ?? {}) as ListQuery
   if (!isObject(after) || typeof orderBy !== 'string') return undefined
   const { data, updated } = after as { data?: unknown; updated?: unknown }
@@ -17,6 +17,6 @@ export function cursorWarning(options: object | undefined): string | undefined {
   )
   return (
     lacking &&
-    `'after' lacks '${lacking.field}', so the list may end early or repeat; pass the whole entry`
+    `'after' lacks '${lacking.field}', so the list would end early or repeat; pass the whole entry`
   )
 }

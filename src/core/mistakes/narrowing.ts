@@ -53,9 +53,18 @@ export function assertAllKnown(
   given: Iterable<[name: string, value: string]>,
   known: readonly string[],
 ): void {
+  const unknown = findUnknown(given, known)
+  if (unknown !== undefined) throw unhonoured(unknown, known)
+}
+
+/** Finds the first parameter that is neither known nor a cache buster. */
+export function findUnknown(
+  given: Iterable<[name: string, value: string]>,
+  known: readonly string[],
+): string | undefined {
   for (const [name, value] of given)
-    if (!known.includes(name) && !CACHE_BUSTER.test(`${name}=${value}`))
-      throw unhonoured(name, known)
+    if (!known.includes(name) && !CACHE_BUSTER.test(`${name}=${value}`)) return name
+  return undefined
 }
 
 export function unhonoured(name: string, honoured: readonly string[]): Error {

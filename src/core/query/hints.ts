@@ -7,7 +7,6 @@ import type { CountQuery } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
 import { folded, momentOf } from './texts.ts'
 import { keysInArrays } from './fields.ts'
-import { timeMistake } from './milliseconds.ts'
 
 /** The number of a field's texts that are kept to judge their form. Types are recorded for all values. */
 const MAX_TEXTS = 100
@@ -80,7 +79,7 @@ export class Hints {
   }
 
   texts(): string[] {
-    return this.#fieldHints().concat(timeMistake(this.#query.options) ?? [])
+    return this.#fieldHints()
   }
 
   /** Returns at most one hint for each field. */

@@ -4,7 +4,7 @@ import { isOwnTime } from './field-name.ts'
 /** Dates in coarser units lie below this. As nanoseconds, it is in April 1970. */
 const MAX_COARSE = 1e16
 
-const MILLISECONDS_HINT =
+const NOT_NANOSECONDS =
   '$created, $updated, from and to take nanoseconds; multiply milliseconds by 1e6, or use since or before'
 
 interface Bounds {
@@ -15,7 +15,7 @@ interface Bounds {
 
 /** Finds a time of a query that is not in nanoseconds. The options need not be valid. */
 export function timeMistake({ where, from, to }: Bounds = {}): string | undefined {
-  return [from, to].some(isCoarse) || hasCoarseTime(where) ? MILLISECONDS_HINT : undefined
+  return [from, to].some(isCoarse) || hasCoarseTime(where) ? NOT_NANOSECONDS : undefined
 }
 
 /** True if a condition compares an entry's own time with a coarser one. */

@@ -31,10 +31,15 @@ function examplesAt(fields: Fields, field: string): readonly Key[] {
   return keysInArrays(fields, field) ? fields.whole!(field).examples : [fields(field)]
 }
 
-/** Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. */
+/**
+ * Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. A query that also tests a
+ * field by `exists` knows that it may be missing.
+ */
 export function negatedIn({ allClauses }: Query): Set<string> {
   const negative = allClauses.filter(({ operator }) => OPERATORS[operator].isNegative)
-  return new Set(negative.map(({ field }) => field))
+  const fields = new Set(negative.map(({ field }) => field))
+  for (const { field, operator } of allClauses) if (operator === 'exists') fields.delete(field)
+  return fields
 }
 
 export function hasField(fields: Fields, field: string): boolean {

@@ -214,13 +214,17 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 
 /**
  * Serialises an event.
+ * @param print `jsonOf` for a new event. A replica must be stored as it is.
  * @throws SKERRY_JSON_INVALID if it has no JSON form, as with undefined, a function, a cycle or a bigint
  */
-export function eventText(event: unknown): string {
+export function eventText(
+  event: unknown,
+  print: (event: unknown) => string = JSON.stringify,
+): string {
   let text: string | undefined
   let why = 'an event needs a JSON form'
   try {
-    text = JSON.stringify(event)
+    text = print(event)
   } catch (error) {
     why = String(error)
   }

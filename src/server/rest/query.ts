@@ -1,4 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
+import { findUnknown } from '../../core/mistakes/narrowing.ts'
 import type { CountQuery } from '../../core/query/options.ts'
 import { invalidRange, searchOf, whereOf } from '../../core/query/words.ts'
 import type { Range } from '../../state/reads/range.ts'
@@ -9,14 +10,42 @@ const MAX_HINTS_CHARACTERS = 1500
 
 const WHOLE = /^\d{1,19}$/
 
+const RANGE_PARAMETERS = [
+  'where',
+  'search',
+  'searchFields',
+  'typos',
+  'orderBy',
+  'order',
+  'collate',
+  'readable',
+  'limit',
+  AFTER,
+  'from',
+  'to',
+]
+
+export const COUNT_PARAMETERS = ['count', 'groupBy', 'sum']
+
 /**
- * Parses the URL parameters for listing a glob: its conditions, search, order and page. Ignores other parameters.
+ * Parses the URL parameters for listing a glob: its conditions, search, order and page. An unknown one may be meant to
+ * narrow the list, as `?owner=ada` is, so it is refused.
+ * @param others the further parameters that the caller reads
  * @throws SKERRY_RANGE_INVALID
  */
-export function rangeOf(glob: string, query: URLSearchParams): Range {
-  // Other systems use this syntax. Ignoring it would return the whole list.
-  const foreign = [...query.keys()].find((name) => /^where[[.]/.test(name))
-  if (foreign !== undefined) invalidRange('where', foreign, 'write it as where=stock:lt:5')
+export function rangeOf(
+  glob: string,
+  query: URLSearchParams,
+  others: readonly string[] = [],
+): Range {
+  const known = [...RANGE_PARAMETERS, ...others]
+  const unknown = findUnknown(query, known)
+  if (unknown !== undefined)
+    invalidRange(
+      'parameter',
+      unknown,
+      `write a condition as where=stock:lt:5; a list takes ${known.join(', ')}`,
+    )
   const limit = single(query, 'limit')
   const from = single(query, 'from')
   const to = single(query, 'to')
@@ -37,16 +66,12 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
   }
 }
 
-/** Only `searchFields` turns a search on, since existing callers may send `search` and rely on its being ignored. */
 function searchIn(query: URLSearchParams): Range['search'] {
-  if (!query.has('searchFields')) return undefined
-  return searchOf(single(query, 'search'), single(query, 'searchFields'), isSet(query, 'typos'))
-}
-
-/** Adds a hint if the URL has a search that was ignored. */
-export function withSearchHint(query: URLSearchParams, hints: readonly string[] = []) {
-  if (!query.has('search') || query.has('searchFields')) return hints
-  return ["'search' was ignored; name its fields by searchFields", ...hints]
+  const search = single(query, 'search')
+  if (query.has('searchFields'))
+    return searchOf(search, single(query, 'searchFields'), isSet(query, 'typos'))
+  if (search !== undefined) invalidRange('search', search, 'name its fields by searchFields')
+  return undefined
 }
 
 /**
@@ -54,7 +79,7 @@ export function withSearchHint(query: URLSearchParams, hints: readonly string[] 
  * @throws SKERRY_RANGE_INVALID
  */
 export function countOf(query: URLSearchParams): CountQuery | undefined {
-  const [count, groupBy, sum] = ['count', 'groupBy', 'sum'].map((name) => single(query, name))
+  const [count, groupBy, sum] = COUNT_PARAMETERS.map((name) => single(query, name))
   const isAsked =
     count === '' || count?.toLowerCase() === 'true' || groupBy !== undefined || sum !== undefined
   return isAsked ? { groupBy, sum } : undefined

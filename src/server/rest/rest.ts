@@ -6,7 +6,6 @@ import { EVERYTHING, isGlob, isReserved, lastSegment, STATUS_PATH } from '../../
 import { exactJson } from '../../core/query/target.ts'
 import { HINTS_HEADER, SEARCH_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
 import { describeWriteOption, FOREIGN_OPTIONS } from '../../core/mistakes/write-options.ts'
-import { timeMistake } from '../../core/query/milliseconds.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { turnEnd } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
@@ -27,7 +26,7 @@ import { sendPieces, sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
-import { countOf, hintsHeader, isReadable, rangeOf, withSearchHint } from './query.ts'
+import { COUNT_PARAMETERS, countOf, hintsHeader, isReadable, rangeOf } from './query.ts'
 
 /** The HTTP methods allowed on the URL of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
@@ -92,9 +91,8 @@ async function list(
 ): Promise<FastifyReply> {
   if (isReserved(glob)) throw skerryError('PATH_RESERVED', glob)
   const query = targetQuery(request.raw.url!)
-  const range = allowedRange(request.principal, glob, rangeOf(glob, query))!
+  const range = allowedRange(request.principal, glob, rangeOf(glob, query, COUNT_PARAMETERS))!
   const counted = countOf(query)
-  refuseMistake(timeMistake(range))
   if (range.search) void reply.header(SEARCH_HEADER, 'applied')
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
@@ -107,14 +105,14 @@ async function list(
     if (counted !== undefined) {
       const count = await state.count(glob, { ...range, ...counted })
       const json = exactJson(count)
-      void reply.header(HINTS_HEADER, hintsHeader(withSearchHint(query, count.hints)))
+      void reply.header(HINTS_HEADER, hintsHeader(count.hints))
       await capacity.hold(reply, json.length)
       release()
       return await sendText(reply.header(SOURCE_HEADER, count.source), json)
     }
     const { entries, last, source, hints } = await state.pageInPieces(glob, range)
     void reply.header(SOURCE_HEADER, source)
-    void reply.header(HINTS_HEADER, hintsHeader(withSearchHint(query, hints)))
+    void reply.header(HINTS_HEADER, hintsHeader(hints))
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
     // A streamed list holds two pieces at a time: one being sent, and the next. Each may be as large as a body.
     const isHeld = Array.isArray(entries)
@@ -173,6 +171,8 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
     throw skerryError('CONDITION_INVALID', 'a push creates a new entry; leave out If-Match')
   }
   checkParameters(request)
+  if (readForm(request))
+    refuseMistake('a POST would store this patch as the whole entry; use the method PATCH')
   const op = glob ? 'push' : 'set'
   const by = writerIn(request)
   // Avoid the spread where possible: it costs as much as checking the data. A push meets any If-None-Match.
@@ -209,10 +209,16 @@ const FORMS: Readonly<Record<string, PatchForm>> = {
   'application/add+json': 'add',
 }
 
+function readForm({ headers }: FastifyRequest): PatchForm | undefined {
+  const type = headers['content-type']
+  // Most requests have this type, and need no parsing.
+  if (type === undefined || type === 'application/json') return undefined
+  return FORMS[type.split(';')[0]!.trim().toLowerCase()]
+}
+
 async function patch(state: State, request: FastifyRequest, reply: FastifyReply): Promise<string> {
   const path = targetPath(request.raw.url!)
-  const [type = ''] = (request.headers['content-type'] ?? '').split(';')
-  const form = FORMS[type.trim().toLowerCase()] ?? 'merge'
+  const form = readForm(request) ?? 'merge'
   const data = bodyText(request.body as Buffer | undefined)
   assertMayTest(request.principal, { path, data, form })
   const asked = {

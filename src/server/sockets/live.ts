@@ -44,8 +44,6 @@ import type { DeviceSession } from '../devices/session.ts'
 import type { RoomChannel, JoinRoom } from './room-channel.ts'
 import { keptIn } from '../devices/replica.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
-import { timeMistake } from '../../core/query/milliseconds.ts'
-import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, Ticker, whileReceiving } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
@@ -387,7 +385,6 @@ class LiveSocket {
       op === 'keep'
         ? keptIn(target, principal)
         : allowedRange(principal, path, optionsIn(target, invalidRange))
-    if (op === 'watch') refuseMistake(timeMistake(range))
     // Skip a watch that is parsed after its socket has closed, since nothing would end it.
     if (this.#isClosed) return 'null'
     this.#prepareSubscription(id)

@@ -9,8 +9,6 @@ import type { LiveRequest } from '../../core/protocol/requests.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { exactJson, patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
-import { timeMistake } from '../../core/query/milliseconds.ts'
-import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { CHECKS_PATCH } from '../../state/writes/checks.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
 import {
@@ -123,7 +121,6 @@ async function list(target: string, performer: Performer): Promise<string> {
   const path = patternOf(target)
   const options = optionsIn(target, invalidRange)
   const range = allowedRange(performer.principal, path, options)
-  refuseMistake(timeMistake(options))
   const { state, capacity, connection, room } = performer
   const release = await capacity.lists.take(connection.caller, 1)
   try {
@@ -191,11 +188,8 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
   const { state, principal } = performer
   const requests = allowedBatch(request.data, principal, assertMayTry)
   // A named format is applied as written, unless the client has chosen it for its caller.
-  const isChecked = request.names?.includes('checked') === true
-  for (const each of requests)
-    Object.assign(each, {
-      [CHECKS_PATCH]: isChecked || !('form' in each),
-    })
+  if (request.names?.includes('checked'))
+    for (const each of requests) Object.assign(each, { [CHECKS_PATCH]: true })
   if (requests.some(isGlobDelete)) assertNoSearch(request.names ?? [])
   const done = await state
     .performAll(requests, commitOf(request, performer))

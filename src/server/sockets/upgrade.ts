@@ -158,7 +158,7 @@ export class Upgrades {
       const range = allowedRange(
         principal,
         pattern,
-        isGlob(pattern) ? rangeOf(pattern, query) : {},
+        isGlob(pattern) ? rangeOf(pattern, query, ['v']) : {},
       )!
       assertPattern(pattern)
       if (isReserved(pattern) && pattern !== STATUS_PATH)

@@ -1,4 +1,6 @@
 import { assertJson } from '../../core/json.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import { timeMistake } from '../../core/query/milliseconds.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { cursorJson } from '../../core/query/cursor.ts'
 import { type Position, Query, type QueryOptions } from '../../core/query/query.ts'
@@ -12,9 +14,10 @@ export interface Range extends Omit<QueryOptions, 'after'> {
 
 /**
  * Validates list options, and builds the query and its paging cursor.
- * @throws SKERRY_RANGE_INVALID
+ * @throws SKERRY_RANGE_INVALID, SKERRY_CALL_MISTAKEN
  */
 export function queryOf(range: Range): Query {
+  refuseMistake(timeMistake(range))
   const { after, orderBy } = range
   if (orderBy === undefined || typeof after?.data !== 'string')
     return new Query(range, invalidRange)

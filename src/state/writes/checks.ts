@@ -1,3 +1,4 @@
+import { conditionMistake } from '../../core/mistakes/arguments.ts'
 import { othersIn } from '../../core/mistakes/options.ts'
 import { CREATE_ONLY, describeWriteOption } from '../../core/mistakes/write-options.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
@@ -5,8 +6,8 @@ import { refuseMistake } from '../../core/mistakes/refuse.ts'
 // The keys are symbols to keep them apart from a caller's options, and out of a request's digest.
 
 /**
- * Set to check the data of a patch for mistakes. Links, restores and queued patches without `checked` never are, and a
- * caller who has chosen the format gets exactly that format.
+ * Whether the data of a patch is checked for mistakes. Default: only if it names no `form`. So links, restores and
+ * queued patches without `checked` never are, and a caller who has chosen the format gets exactly that format.
  */
 export const CHECKS_PATCH = Symbol('checksPatch')
 
@@ -58,6 +59,7 @@ export function checkWriteOptions(
 
 /** Refuses the options that a push or a whole batch would ignore. */
 export function checkCommitOptions(options: object): void {
+  refuseMistake(conditionMistake(options))
   const [name] = othersIn(options, [...COMMIT_OPTIONS, 'from'])
   if (name !== undefined) refuseMistake(describeWriteOption(name, COMMIT_OPTIONS))
 }

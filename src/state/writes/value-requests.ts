@@ -1,5 +1,5 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { dateMistake } from '../../core/mistakes/arguments.ts'
+import { conditionMistake } from '../../core/mistakes/arguments.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
 import { ofItem } from './batch.ts'
@@ -28,18 +28,18 @@ export function jsonText(value: unknown): string {
 }
 
 /** Chooses the format of a patch. It is checked for mistakes unless the caller has named one. */
-export function formOf(changes: unknown, form: PatchForm | undefined) {
-  if (!form || form === 'merge-patch') refuseMistake(dateMistake(changes))
+export function formOf(form: PatchForm | undefined) {
   return { form: form ?? 'merge-patch', [CHECKS_PATCH]: !form }
 }
 
 export function requestOf(write: ValueWrite, item: number): WriteRequest {
-  if (write.op === 'delete') return snapshotOf(write)
   try {
+    refuseMistake(conditionMistake(write))
+    if (write.op === 'delete') return snapshotOf(write)
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }
     if (write.op !== 'patch') return { ...write, op: write.op, data }
-    return { ...write, data, ...formOf(write.data, write.form) }
+    return { ...write, data, ...formOf(write.form) }
   } catch (error) {
     throw ofItem(item, error)
   }

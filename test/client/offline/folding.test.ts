@@ -63,6 +63,16 @@ test('the automatic retry of a creation takes no failed patch along', async () =
   expect((await node.state.get('expenses/1'))?.data).toEqual({ cents: 800 })
 })
 
+test('a nested patch corrects a refused creation, but none discards its array', async () => {
+  const node = await office()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  await expect(client.set('expenses/1', { cents: 8000, tags: ['car'] })).rejects.toThrow()
+  await expect(client.patch('expenses/1', { cents: 80, tags: { fuel: true } })).rejects.toThrow()
+  await client.patch('expenses/1', { cents: 80, tax: { rate: 19 } })
+  const { data } = (await node.state.get('expenses/1'))!
+  expect(data).toEqual({ cents: 80, tags: ['car'], tax: { rate: 19 } })
+})
+
 test('a fold replaces no entry', async () => {
   const write = (_: string, data: unknown) => {
     if (Object.keys(data as object).length > 1) throw new Error('only one field')
@@ -127,6 +137,7 @@ test('only a creation and the answered, single patches of its author are folded'
     [creation({ kind: 'batch', data: [creation().write] })],
     [refusal(1n, 'FORBIDDEN')],
     [creation(), between({ kind: 'add' })],
+    [creation({ data: { n: [1] } }), between({ data: { n: {} }, checked: true })],
     [creation(), between({ kind: 'delete', path: 'a/*' })],
     [creation(), between({ kind: 'batch', data: [between().write] })],
   ])

@@ -30,7 +30,8 @@ test("a refused write that finds no room in its user's storage waits for that us
 test('an erase with a token that no node has seen fails', async () => {
   const { quota, device } = await rotated('sales/1')
   const eraseAs = async (user: object) => (await device.start(undefined, user)).erase()
-  await expect(eraseAs(as('ada', 2))).rejects.toMatchObject({ code: 'SKERRY_ERASE_USER_UNKNOWN' })
+  const erasing = (await device.start(undefined, as('ada', 2))).erase({ unsent: true })
+  await expect(erasing).rejects.toMatchObject({ code: 'SKERRY_ERASE_USER_UNKNOWN' })
   // A JWT names its user, no token means all users, and then no user is left.
   for (const user of [sue, {}, as('ada', 2)]) await eraseAs(user)
   expect(quota.rows.filter((row) => row.includes('hada'))).toEqual([])

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import type { Where } from '../../../src/core/query/options.ts'
 import type { Server, StateEntry } from '../../../src/index.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected, untilOnline } from '../../client/connected.ts'
@@ -78,18 +79,20 @@ test.each([{ ne: 'tea' }, { notIn: ['tea'] }])(
   },
 )
 
-test('the client and server.state delete by ne on a field that no entry has', async () => {
+test('a delete by ne on a field that no entry has needs exists, in the client and server.state', async () => {
   const node = await shop()
-  const [client, where] = [connected(node.url), { pinned: { ne: true } }]
+  const client = connected(node.url)
+  const unpinned = { pinned: { ne: true } }
   for (const remove of [
-    () => client.delete('notes/*', { where }),
-    () => node.state.delete('notes/*', { where }),
-    () => node.state.batch([{ op: 'delete', path: 'notes/*', where }]),
+    (where: Where) => client.delete('notes/*', { where }),
+    (where: Where) => node.state.delete('notes/*', { where }),
+    (where: Where) => node.state.batch([{ op: 'delete', path: 'notes/*', where }]),
   ]) {
     await node.state.set('notes/1', { pinned: 'true' })
-    await expect(remove()).rejects.toMatchObject({ code: 'SKERRY_CONDITION_MISFIT' })
+    await expect(remove(unpinned)).rejects.toMatchObject({ code: 'SKERRY_CONDITION_MISFIT' })
     await node.state.set('notes/1', { text: 'milk' })
-    await remove()
+    await expect(remove(unpinned)).rejects.toMatchObject({ code: 'SKERRY_CONDITION_FIELD_UNKNOWN' })
+    await remove({ $or: [{ pinned: { exists: false } }, unpinned] })
     expect(await node.state.keys('notes/*')).toEqual([])
   }
 })

@@ -36,11 +36,11 @@ test('conditions and orders in a URL, and the source of each answer', async () =
   }
 })
 
-test('an unknown parameter is ignored, as in earlier releases', async () => {
+test('an unknown parameter is refused, but not a cache buster', async () => {
   const { url } = await shop()
   const found = async (query: string) =>
     names(await (await fetch(`${url}/articles/*?${query}`)).json())
-  expect(await found('barcode=5&v=1')).toBe('pot sencha mocha assam')
+  expect((await fetch(`${url}/articles/*?barcode=5&v=1`)).status).toBe(400)
   expect(await found('where=barcode:5&v=1')).toBe('pot')
 })
 

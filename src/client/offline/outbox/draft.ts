@@ -1,8 +1,7 @@
 import { MAX_WRITE_SERIAL } from '../../../core/hlc.ts'
 import { isGlob, patternFault } from '../../../core/path.ts'
-import { isSuspectPatch } from '../../../core/mistakes/patch.ts'
 import { ClientError, clientError } from '../../error.ts'
-import type { Draft, PendingWrite } from '../../writes.ts'
+import { type Draft, isCheckedPatch, type PendingWrite } from '../../writes.ts'
 import type { ClientRecord } from '../storage/schema.ts'
 
 /** The nodes' limit on the writes of one batch. */
@@ -30,11 +29,6 @@ export function assertDrafts(drafts: readonly Draft[]): void {
   }
 }
 
-/** True for a patch that may be a mistake, depending on its entry. */
-export function isSuspect({ op, data }: Draft): boolean {
-  return op === 'patch' && isSuspectPatch(JSON.stringify(data))
-}
-
 /** Turns requested writes into one pending write or batch, with consecutive timestamps starting at `first`. */
 export function timestamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
@@ -43,7 +37,7 @@ export function timestamped(drafts: readonly Draft[], first: bigint, client: str
     const index = (first + BigInt(at)).toString(16).padStart(16, '0') + client.slice(0, 8)
     return { kind: 'set' as const, path: path.replace('*', index), data }
   })
-  const checks = drafts.some(isSuspect) && { checked: true as const }
+  const checks = drafts.some(isCheckedPatch) && { checked: true as const }
   const write = { ...parts[0]!, ...checks, stamp: first + BigInt(parts.length - 1) }
   return parts.length === 1 ? write : { ...write, kind: 'batch', data: parts }
 }

@@ -1,3 +1,4 @@
+import { patchMistake } from '../../../core/mistakes/patch.ts'
 import { matches } from '../../../core/path.ts'
 import { isRecord } from '../../../core/value.ts'
 import { parseBase } from '../../../core/write-base.ts'
@@ -24,11 +25,10 @@ type Unsent = Partial<RefusedWrite> & { readonly write: PendingWrite }
 
 /** True if a refused write may be a part of a fold. */
 export function isFoldable({ write, error }: Unsent): boolean {
-  const { kind, data, checked, base } = write
+  const { kind, data, base } = write
   if (
     !error ||
     isShared({ write, error }) ||
-    checked ||
     write.isDeleted ||
     !isRecord(data) ||
     isYjsChunk(data)
@@ -98,10 +98,15 @@ function foldableRun(writes: readonly Unsent[], principal?: string): PendingWrit
   const start = writes.map(({ write }) => write.kind).lastIndexOf('set')
   const authorOf = ({ write }: Unsent) => write.author ?? principal
   const run: PendingWrite[] = []
+  let folded: unknown
   for (const each of start < 0 ? [] : writes.slice(start)) {
     if (!isFoldable(each) || authorOf(each) !== authorOf(writes[start]!)) break
     // The fold would lend the sender's permissions to another user's write.
     if (each.held && authorOf(each) !== principal) break
+    const { checked, data } = each.write
+    // The node sees only the creation, so it can't check the patch.
+    if (checked && patchMistake(data, folded)) break
+    folded = run.length === 0 ? data : mergePatched(folded, data, false)
     run.push(each.write)
   }
   return run

@@ -8,6 +8,7 @@ import type { Undone } from '../../status.ts'
 import type { SaveAtUnload } from '../../unload.ts'
 import {
   type Draft,
+  isCheckedPatch,
   type PendingWrite,
   type RefusedWrite,
   type Written,
@@ -16,7 +17,6 @@ import {
 import { storageError } from '../error.ts'
 import { DeviceFiles } from '../files/device-files.ts'
 import type { OfflineHost } from '../host.ts'
-import { isSuspect } from '../outbox/draft.ts'
 import { Outbox } from '../outbox/outbox.ts'
 import { claimsOf } from '../outbox/references.ts'
 import {
@@ -337,7 +337,7 @@ export class UserSession {
   #checkPatches(drafts: readonly Draft[], table: EntryTable): void {
     const { replica, outbox } = this
     for (const [at, draft] of drafts.entries()) {
-      if (!isSuspect(draft)) continue
+      if (!isCheckedPatch(draft)) continue
       const pending = replica.isLoading ? outbox.writes.flatMap(partsOf) : []
       const isChanging = [pending, ...this.#storing, drafts.slice(0, at)].some((writes) =>
         writes.some(({ path }) => matches(path, draft.path)),
