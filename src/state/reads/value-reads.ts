@@ -51,7 +51,7 @@ export class ValueReads {
     return withSource(
       entries.map((entry) => this.versioned<T>(entry)),
       entries.source!,
-      entries.hints!,
+      entries.hints,
     )
   }
 

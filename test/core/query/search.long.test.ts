@@ -84,14 +84,14 @@ test('REST confirms a search, and links to a next page only with orderBy', async
   expect(names(await (await fetch(new URL(/<(.*)>/.exec(link)![1]!, target))).json())).toBe('pot')
 })
 
-test('REST ignores a search without fields and says so, and the command refuses it', async () => {
+test('REST and the command refuse a search without fields', async () => {
   const { url } = await catalogue()
-  const target = `${url}/a/*?search=tea&search=pot&typos=1`
-  const [list, count] = [await fetch(target), await fetch(`${target}&count`)]
-  expect(await list.json()).toHaveLength(4)
-  for (const { headers } of [list, count]) {
-    expect(headers.get('skerry-search')).toBeNull()
-    expect(headers.get('skerry-hints')).toContain('searchFields')
+  for (const query of ['search=tea', 'search=tea&count']) {
+    const answer = await fetch(`${url}/a/*?${query}`)
+    expect([answer.status, await answer.text()]).toEqual([
+      400,
+      expect.stringContaining('searchFields'),
+    ])
   }
   const { stdout, stderr } = await run(['list', 'a/*', '--url', url, '--search', 'tea'])
   expect([stdout, stderr]).toEqual(['', expect.stringContaining('--search-fields')])
