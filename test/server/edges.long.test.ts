@@ -60,7 +60,8 @@ test('an export has one line for an entry with line breaks', async () => {
 
 test('the origin * lets any page in, with the headers that it asks for', async () => {
   const origin = 'https://any.example'
-  const [open, closed] = [await runningNode({ allowedOrigins: ['*'] }), await runningNode()]
+  const open = await runningNode({ allowedOrigins: ['*'], insecure: true })
+  const closed = await runningNode()
   const asked = {
     origin,
     'access-control-request-method': 'PATCH',
@@ -169,7 +170,7 @@ test.each([
 ] as const)(
   'with compress: %s, a socket with %j gets the extension "%s" and whole frames',
   async (compress, headers, extension) => {
-    const node = await runningNode({ compress })
+    const node = await runningNode({ compress, insecure: true })
     let seed = 1
     const noise = Array.from({ length: 20_000 }, () => (seed = (seed * 48_271) % 2_147_483_647))
     for (const data of ['x'.repeat(1100), noise]) {

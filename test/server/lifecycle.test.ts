@@ -132,7 +132,7 @@ test('sleep time and uptime are passed through unchanged, and a very long timer 
 
 test.each([
   [{ filters: { 'a/*': { limit: { count: 1 } } } }, []],
-  [{ openRead: ['a/*'] }, ["'openRead' has no effect"]],
+  [{ actions: { 'a/*': { run: () => [] } }, peers: ['127.0.0.1:1'] }, ['hold only on this node']],
   [{ openRead: ['a/*'], static: true }, []],
 ] as const)('the options %j get the warnings %j', async (options, parts) => {
   const { logger, lines } = logbook()

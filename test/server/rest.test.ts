@@ -238,7 +238,7 @@ test('a request without Host is refused by name, unless it is of HTTP/1.0', asyn
   expect(await raw(url, 'GET /a/* HTTP/1.0\r\n\r\n')).toMatch(/^HTTP\/1.1 200 /)
 })
 
-const nodeBehindProxy = sharedNode({ allowedHosts: ['proxy.example'] })
+const nodeBehindProxy = sharedNode({ allowedHosts: ['proxy.example'], insecure: true })
 
 test.each([
   ['localhost:1', 200],

@@ -75,7 +75,11 @@ async function office(isSecure: boolean) {
   const folder = await directory()
   const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem`, ca: `${folder}/cert.pem` }
   await Promise.all([writeFile(tls.cert, made.cert), writeFile(tls.key, made.private)])
-  const node = await runningNode({ allowedHosts: ['office.example'], ...(isSecure && { tls }) })
+  const node = await runningNode({
+    allowedHosts: ['office.example'],
+    insecure: true,
+    ...(isSecure && { tls }),
+  })
   await node.state.set('prices/tea', 450)
   return { node, tls, url: node.url.replace('127.0.0.1', 'office.example') }
 }

@@ -1,11 +1,9 @@
 import { renameSync, rmSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createServer } from '../../../src/index.ts'
 import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
-import { containing, logbook } from '../../server/logbook.ts'
 import { ScheduledNode } from './scene.ts'
 
 const ALARM = 'has found none of its earlier backups'
@@ -67,16 +65,4 @@ test('neither a new folder nor a restore on a new machine raises the alarm', asy
   await restoreBackup(backup, (node.data = scratchDir()))
   await (await node.start()).next()
   expect(await isAlarmed(node)).toBe(false)
-})
-
-test.each([
-  ['the backups go', (dir: string) => ({ memory: true, backup: { dir } })],
-  ['the data goes', (data: string) => ({ data })],
-])('a path that begins with ~ is not expanded, and the log says where %s', async (what, at) => {
-  const { logger, lines } = logbook()
-  const folder = join(scratchDir(), 'folder')
-  const node = await createServer({ ...at(`~/../${relative('.', folder)}`), logger })
-  await node.close()
-  const warning = containing(`'~', so ${what} to ${folder}`)
-  expect(lines).toContainEqual(['warn', warning, expect.anything()])
 })

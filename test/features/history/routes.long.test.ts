@@ -261,7 +261,8 @@ describe('hidden data', () => {
       await node.store.write([{ path, decide: () => '2' }])
     }
     expect(await failure(await fetch(historyUrl(node, 'shut')))).toEqual(closed)
-    const [, old] = await versions(node, 'readable')
+    expect(await versions(node, 'readable')).toHaveLength(1)
+    const [, old] = (await node.state.history('readable')).versions
     expect(await failure(await restore(node, 'readable', old!.version))).toEqual(closed)
     const [, other] = await versions(node, 'open')
     expect((await restore(node, 'open', other!.version)).status).toBe(200)
