@@ -211,7 +211,7 @@ export class Group extends Staging {
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by, device: write.call?.origin }
     const edited = (write.edit ?? write.restated) && editedEntry(base, write, made, this.#context)
-    const entry = this.#migrated(edited ?? this.#version(stored, made))
+    const entry = this.#migrated(edited ?? this.#version(stored, made, write.created))
     if (!write.restated) for (const check of this.#context.guards) check(entry)
     if (write.restated && data === stored?.entry.data) this.#recordRestamped(entry, stored)
     else this.#put(entry, '', stored)
@@ -326,14 +326,16 @@ export class Group extends Staging {
   }
 
   /** Builds the entry for a local write. Uses the timestamp `next`, raised if needed above the stored version's. */
-  #version(stored: StoredVersion | undefined, { path, data, next, by, device }: Decided): Entry {
+  #version(stored: StoredVersion | undefined, decided: Decided, created?: bigint): Entry {
+    const { path, data, next, by, device } = decided
     // Peers may still have a tombstone that was collected here.
     const floor = stored === undefined ? this.#horizon(path) : ceilingOf(stored)
     // Only a future-dated version can be above the clock. Overrule it, so that this write is visible at once.
     const overrules = floor >= next
     const stamp = overrules ? floor + 1n : next
     const hand = { stamp, ...localAuthor(this.#context.nodeId, by, device) }
-    const version = versionOf(path, visible(stored), data, hand)
+    const moved = created !== undefined && created < stamp ? { created } : undefined
+    const version = versionOf(path, visible(stored) ?? moved, data, hand)
     return overrules ? { ...version, overrules } : version
   }
 

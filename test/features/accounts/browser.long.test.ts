@@ -230,7 +230,7 @@ test("the guide's recipe for guests delivers their unsent writes, moves their en
       `account.state.client.get('users/' + account.state.user.id + '/${end}').then(({ data }) => data)`,
     )
   expect([await ownData(`${second.id}/diary`), await ownData('a/b/c')]).toEqual(['rain', 'deep'])
-  expect(await ownData('copy')).toEqual({ photo: null })
+  expect(await ownData('copy')).toEqual({ photo })
   await write(second.page, 'snow')
   await hasDiary(page, 'snow')
   expect([...laptop.failures, ...phone.failures]).toEqual([])

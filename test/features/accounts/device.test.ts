@@ -3,7 +3,7 @@ import { anonymous } from 'better-auth/plugins/anonymous'
 import type { createAuthClient as forReact } from 'better-auth/react'
 import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { followAccount } from '../../../src/account.ts'
-import type { TypedClient } from '../../../src/client.ts'
+import { type Client, connect, type TypedClient } from '../../../src/client.ts'
 import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -21,12 +21,10 @@ test('after a restore, a sign-out asks before it erases the last copies', async 
   const ask = refusal()
   expect(await device.account.signOut(ask)).toBe(false)
   expect(ask).toHaveBeenLastCalledWith('unconfirmed')
-  expect((await device.client().get(device.path))?.data).toBe(DIARY)
+  expect(device.hasDiary()).toBe(true)
 
   await signUp(app, 'ada')
-  const client = device.client()
   await device.signIn()
-  expect(device.client()).toBe(client)
   expect(await device.account.signOut(ask)).toBe(false)
   expect(ask).toHaveBeenLastCalledWith('unsent')
 
@@ -73,7 +71,14 @@ test('an offline sign-out asks, outlasts the cookie, and ends the session later'
 })
 
 test('a device erases even unsent writes once the account is deleted, and tries again after a failure', async () => {
-  const device = await deviceAt(await started())
+  let opened: ((client: Client) => void) | undefined
+  const connectAndTell = (...given: Parameters<typeof connect>) => {
+    const client = connect(...given)
+    queueMicrotask(() => opened?.(client))
+    return client
+  }
+  const build = { followAccount, connect: connectAndTell as typeof connect }
+  const device = await deviceAt(await started(), build)
   device.line.cut()
   await untilOnline(device.client(), false)
   await device.client().set(`${device.path}-2`, DIARY)
@@ -87,12 +92,12 @@ test('a device erases even unsent writes once the account is deleted, and tries 
   onTestFinished(() => void vi.restoreAllMocks())
   // The account hears of the next client's refusal just before this listener, and sets its timer.
   const [pauseMs, retry] = await new Promise<Parameters<typeof system.after>>((resolve) => {
-    device.account.subscribe(({ client }) => {
+    opened = (client) => {
       if (client === failing) return
-      client?.sync.subscribe(({ lastError }) => {
+      client.sync.subscribe(({ lastError }) => {
         if (lastError?.refusal.reason === 'account-deleted') resolve(timers.mock.lastCall!)
       })
-    })
+    }
   })
   expect(warn.mock.calls.join()).toContain('the disk is busy')
   expect([pauseMs > 0, device.hasDiary()]).toEqual([true, true])
@@ -122,15 +127,63 @@ test('a deleted account is erased without a socket, and is never shown as expire
 test('the next user gets another client, and the writes of an ended session wait for their user', async () => {
   const app = await started()
   const [device, bob] = [await deviceAt(app), await signUp(app, 'bob')]
-  await device.ada.must('revoke-sessions', {})
-  await device.until('expired')
+  device.line.cut()
+  await untilOnline(device.client(), false)
   await device.client().set(device.path, 'rain')
+  await device.ada.must('revoke-sessions', {})
+  device.line.mend()
+  await device.until('expired')
   await device.signIn(bob.email)
   await device.client().sync.caughtUp()
   expect(await device.client().list('users/*/*', { readable: true })).toHaveLength(0)
   expect(await device.account.signOut(refusal())).toBe(true)
   await device.signIn()
   await expect.poll(async () => (await app.node.state.get(device.path))?.data).toBe('rain')
+})
+
+test("after Better Auth's own sign-out there is no client, also offline, and signOut still erases", async () => {
+  const device = await deviceAt(await started())
+  const client = device.client()
+  await device.ada.must('sign-out', {})
+  await device.until('expired')
+  const expired = { status: 'expired', user: { id: device.ada.id }, client: undefined }
+  expect(device.account.state).toMatchObject(expired)
+  await expect(client.get(device.path)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_CLOSED' })
+  device.line.cut()
+  await device.reload()
+  expect(device.account.state).toMatchObject(expired)
+  expect([await device.account.signOut(refusal()), device.hasDiary()]).toEqual([false, true])
+  expect([await device.account.signOut(() => true), device.hasDiary()]).toEqual([true, false])
+})
+
+test('a signed-in user starts offline with their data', async () => {
+  const device = await deviceAt(await started())
+  device.line.cut()
+  await device.reload()
+  expect((await device.client().get(device.path))?.data).toBe(DIARY)
+})
+
+test('a sign-out asks a guest, who keeps their client when the session has ended', async () => {
+  const app = await startApp({ plugins: [anonymous({ onLinkAccount() {} })] }, SERVER)
+  const device = await deviceAt(app)
+  await device.account.signOut(refusal())
+  await device.ada.must('sign-in/anonymous', {})
+  await device.account.refresh()
+  const client = device.client()
+  const path = `users/${device.account.state.user!.id}/diary`
+  await client.set(path, DIARY)
+  await client.sync.caughtUp()
+  const ask = refusal()
+  expect([await device.account.signOut(ask), ask.mock.calls]).toEqual([false, [['guest']]])
+  await device.ada.must('sign-out', {})
+  await device.until('expired')
+  expect(device.client()).toBe(client)
+
+  // Release 0.8.0 has not saved who is a guest.
+  for (const [key, text] of device.saved) device.saved.set(key, text.replace(',"isGuest":true', ''))
+  device.line.cut()
+  await device.reload()
+  expect((await device.client().get(path))?.data).toBe(DIARY)
 })
 
 test("impersonation leaves the user's data on the administrator's device", async () => {

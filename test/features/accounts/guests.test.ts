@@ -2,6 +2,7 @@ import { anonymous, type AnonymousOptions } from 'better-auth/plugins/anonymous'
 import { emailOTP } from 'better-auth/plugins/email-otp'
 import { magicLink } from 'better-auth/plugins/magic-link'
 import { expect, test, vi } from 'vitest'
+import { moveGuest } from '../../../src/better-auth.ts'
 import type { TeamApi } from '../../../src/features/accounts/server/invite-links.ts'
 import { type App, PASSWORD, signUp, startApp, Visitor } from './scene.ts'
 
@@ -14,7 +15,10 @@ async function appWith(guests?: AnonymousOptions) {
       teams: { teams: { enabled: true } },
       inviteLinks: true,
       plugins: [
-        anonymous(guests),
+        anonymous({
+          onLinkAccount: (link) => moveGuest(app.node, link, ['users/{sub}']),
+          ...guests,
+        }),
         magicLink({ sendMagicLink: ({ email, url }) => mail(email, url) }),
         emailOTP({ sendVerificationOTP: ({ email, otp }) => mail(email, otp) }),
       ],
@@ -66,12 +70,11 @@ test.each(Object.keys(WAYS))(
   'a guest who signs up by %s keeps their team and entries, and is not called deleted',
   async (way) => {
     const app = await appWith()
-    expect(app.logger.warn.mock.calls.join()).toContain('onLinkAccount')
     const { ada, trip, paths, asGuest } = await guestAt(app)
     await WAYS[way]!(ada)
     expect((await ada.fetchToken()).id).not.toBe(asGuest.id)
     await cleaned(app)
-    expect(await app.node.state.keys()).toEqual(paths)
+    expect(await app.node.state.keys()).toEqual([paths[0], `users/${ada.id}/note`])
     expect(await ada.write(`trips/${trip}`)).toBe(200)
     expect(await rowsOf(app, 'teamMember')).toMatchObject([{ userId: ada.id }])
     // A device of any release erases at exactly these two answers.
@@ -91,7 +94,6 @@ test('onLinkAccount runs while the guest has their teams, and only its success l
       if (count === 1) throw new Error('the entries were not moved')
     },
   })
-  expect(app.logger.warn.mock.calls.join()).not.toContain('onLinkAccount')
   const { ada, paths, asGuest } = await guestAt(app)
   await signUp(app, 'ada')
   vi.spyOn(console, 'error').mockImplementationOnce(() => undefined)
@@ -216,7 +218,28 @@ test('with disableDeleteAnonymousUser, the guest keeps their teams', async () =>
   await WAYS['password']!(ada)
   await ada.fetchToken()
   expect([await asGuest.write(paths[0]), await ada.write(paths[0])]).toEqual([200, 403])
-  expect(app.logger.warn.mock.calls.join()).not.toContain('onLinkAccount')
+})
+
+test('the plugin needs onLinkAccount, unless it deletes no guest', async () => {
+  await expect(startApp({ plugins: [anonymous()] })).rejects.toMatchObject({
+    code: 'SKERRY_OPTION_INVALID',
+    message: expect.stringContaining('moveGuest') as string,
+  })
+  await startApp({ plugins: [anonymous({ disableDeleteAnonymousUser: true })] })
+})
+
+test('a guest who gets an address is a user, whom a sign-in to another account leaves alone', async () => {
+  const app = await appWith()
+  const { ada, paths, asGuest } = await guestAt(app)
+  const readUser = async () => (await ada.must<{ user: object }>('skerry-token')).user
+  await ada.must('change-email', { newEmail: ada.email })
+  expect(await readUser()).toMatchObject({ isGuest: true })
+  await ada.openLink()
+  expect(await readUser()).toMatchObject({ id: asGuest.id, email: ada.email, isGuest: false })
+  ada.email = (await signUp(app, 'bob')).email
+  await ada.signIn()
+  await cleaned(app)
+  expect([await app.node.state.keys(), await asGuest.write()]).toEqual([paths, 200])
 })
 
 test('a guest who deletes their account loses all, like any user', async () => {

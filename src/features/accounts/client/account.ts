@@ -13,13 +13,16 @@ export interface AccountUser {
   readonly id: string
   readonly name: string
   readonly email: string
+  /** True for a guest of the plugin `anonymous`, who has no way to sign in again. */
+  readonly isGuest: boolean
 }
 
 /**
  * - `loading`: this device has not been used before, and the node has yet to answer
  * - `signed-out`: show the sign-in
  * - `signed-in`: show the app; this lasts while the device is offline
- * - `expired`: the session has ended, so ask for a sign-in. The data stays, and writes wait.
+ * - `expired`: the session has ended, so ask for a sign-in. The data stays on the device for it. Only a guest keeps
+ *   their `client`.
  */
 export type AccountState<C = Client> =
   | {
@@ -27,13 +30,15 @@ export type AccountState<C = Client> =
       readonly user?: undefined
       readonly client?: undefined
     }
-  | { readonly status: 'signed-in' | 'expired'; readonly user: AccountUser; readonly client: C }
+  | { readonly status: 'signed-in'; readonly user: AccountUser; readonly client: C }
+  | { readonly status: 'expired'; readonly user: AccountUser; readonly client: C | undefined }
 
 /**
+ * - `guest`: the user can't sign in again, and so loses all their data
  * - `unsent`: the device has writes, files or entries that the node lacks
  * - `unconfirmed`: it may have some, since the node is out of reach or the session has ended
  */
-export type SignOutRisk = 'unsent' | 'unconfirmed'
+export type SignOutRisk = 'guest' | 'unsent' | 'unconfirmed'
 
 /** The part of Better Auth's client that is needed. Those for React, Vue and Svelte have it too. */
 interface AuthClient {
@@ -64,6 +69,8 @@ interface Session {
 interface SignedIn extends Session {
   /** The user's first session since a sign-out. A frozen tab tells by it that its client was erased meanwhile. */
   readonly firstSession: string
+  /** Set once the node has refused the session, so that an offline start shows nothing either. */
+  readonly isExpired?: boolean
 }
 
 /** A sign-out leaves the id of its session, so that a cookie which outlives it signs nobody in. */
@@ -104,8 +111,6 @@ export class Account<C extends UserClient = Client> {
   readonly #inOrder = serial()
   #state: AccountState<C> = { status: 'loading' }
   #opened: Opened<C> | undefined
-  /** The id of the session that the node no longer accepts. */
-  #expired: string | undefined
   /** Numbers the requests for the token, so that a slow answer does not replace a later one. */
   #refreshes = 0
   #answered = 0
@@ -174,8 +179,9 @@ export class Account<C extends UserClient = Client> {
       else if (answer === 'unreached') this.#cancelRetry = system.after(RETRY_MS, this.#onSignal)
       else if (isDeleted && this.#opened?.saved.session === before.session && !this.#erasePauseMs)
         this.#eraseDeleted(this.#opened)
-      else if (answer === 'refused') this.#expired = before?.session
-      else {
+      else if (answer === 'refused') {
+        if (now?.user && !now.isExpired) this.#save({ ...now, isExpired: true })
+      } else {
         const firstSession =
           now?.user && now.user.id === answer.user.id ? now.firstSession : answer.session
         this.#save({ ...answer, firstSession })
@@ -186,7 +192,8 @@ export class Account<C extends UserClient = Client> {
 
   /**
    * Erases the user's data from this device, and ends their session; while offline, as soon as the node answers.
-   * @param confirm asks the user, unless the node is known to have all their data. Return true to erase anyway.
+   * @param confirm asks the user, unless the node is known to have all their data and they can sign in again.
+   * Return true to erase anyway.
    * @returns false if the user stays signed in
    * @throws the errors of `client.erase`; the user then stays signed in
    * @example await account.signOut(() => confirm('Changes that exist only on this device will be lost. Sign out?'))
@@ -201,10 +208,10 @@ export class Account<C extends UserClient = Client> {
     if (this.#state.status === 'loading') await this.refresh()
     const opened = this.#opened
     if (opened) {
-      const isConfirmed = await within(CONFIRM_MS, this.#isConfirmed(opened))
-      const risk = hasUnsent(opened.client.sync.state) ? 'unsent' : !isConfirmed && 'unconfirmed'
-      if (risk && opened === this.#opened && !(await confirm(risk))) return false
-      await this.#leave(opened, () => opened.client.erase({ unsent: Boolean(risk) }))
+      const risk = await this.#findRisk(opened)
+      const isStillHere = await this.#inOrder(async () => this.#findSuccessor(opened) !== undefined)
+      if (risk && isStillHere && !(await confirm(risk))) return false
+      await this.#leave(opened, (client) => client.erase({ unsent: Boolean(risk) }))
     }
     await within(CONFIRM_MS, this.refresh())
     return this.#opened === undefined
@@ -217,6 +224,13 @@ export class Account<C extends UserClient = Client> {
     system.globals.removeEventListener?.('storage', this.#onStorage)
     system.globals.removeEventListener?.('online', this.#onSignal)
     return this.#inOrder(() => this.#closeClient())
+  }
+
+  async #findRisk(opened: Opened<C>): Promise<SignOutRisk | undefined> {
+    if (opened.saved.user.isGuest) return 'guest'
+    const isConfirmed = await within(CONFIRM_MS, this.#isConfirmed(opened))
+    if (hasUnsent(opened.client.sync.state)) return 'unsent'
+    return isConfirmed ? undefined : 'unconfirmed'
   }
 
   /** Resolves to true once the node has accepted the session, and the device has compared its entries. */
@@ -235,11 +249,17 @@ export class Account<C extends UserClient = Client> {
     return typeof answer === 'object' && answer.isDeleted === true
   }
 
-  #leave(opened: Opened<C>, erase?: () => Promise<void>): Promise<void> {
+  /** Returns the open client of the same sign-in, which is another once the session has expired. */
+  #findSuccessor({ saved }: Opened<C>): Opened<C> | undefined {
+    return this.#opened?.saved.firstSession === saved.firstSession ? this.#opened : undefined
+  }
+
+  #leave(leaving: Opened<C>, erase?: (client: C) => Promise<void>): Promise<void> {
     return this.#inOrder(async () => {
-      if (opened !== this.#opened) return
+      const opened = this.#findSuccessor(leaving)
+      if (!opened) return
       try {
-        await erase?.()
+        await erase?.(opened.client)
         const { session } = opened.saved
         if (this.#read()?.session === session) this.#save({ session })
       } finally {
@@ -256,14 +276,16 @@ export class Account<C extends UserClient = Client> {
       this.#erasePauseMs = RETRY_MS
       system.globals.console?.warn(`Skerry has yet to erase a deleted account: ${String(error)}`)
     }
-    const erase = () => opened.client.erase({ unsent: true })
+    const erase = (client: C) => client.erase({ unsent: true })
     system.after(this.#erasePauseMs, () => void this.#leave(opened, erase).catch(failed))
   }
 
   /** Brings the client into line with the storage. */
   async #follow(): Promise<void> {
     const [opened, saved] = [this.#opened, this.#read()]
-    if (opened && saved?.user && opened.saved.firstSession === saved.firstSession) {
+    const isSameUser = opened && saved?.user && opened.saved.firstSession === saved.firstSession
+    // The app's watches and writes must end with the session. The next client is hidden, and serves only to erase.
+    if (isSameUser && (isHidden(opened.saved) || !isHidden(saved))) {
       const isNewToken = saved.token !== opened.saved.token
       opened.saved = saved
       // That fails only if the client closes first.
@@ -277,10 +299,7 @@ export class Account<C extends UserClient = Client> {
     const [before, saved] = [this.#state, this.#read()]
     if (saved?.user) this.#opened ??= this.#open(saved)
     const opened = this.#opened
-    const status = opened?.saved.session === this.#expired ? 'expired' : 'signed-in'
-    const state: AccountState<C> = opened
-      ? { status, user: opened.saved.user, client: opened.client }
-      : { status: 'signed-out' }
+    const state: AccountState<C> = opened ? describe(opened) : { status: 'signed-out' }
     const textOf = (one: AccountState<C>) => JSON.stringify([one.status, one.user])
     if (state.client === before.client && textOf(state) === textOf(before)) return
     notify(this.#listeners, (this.#state = state))
@@ -326,13 +345,27 @@ export class Account<C extends UserClient = Client> {
   }
 
   #read(): Saved | null {
-    return JSON.parse(this.#storage.getItem(this.#key) ?? 'null') as Saved | null
+    const saved = JSON.parse(this.#storage.getItem(this.#key) ?? 'null') as Saved | null
+    if (!saved?.user) return saved
+    // Release 0.8.0 has saved no such field. Better Auth gives guests an address in this reserved domain.
+    const isGuest = saved.user.isGuest ?? saved.user.email.endsWith('.invalid')
+    return { ...saved, user: { ...saved.user, isGuest } }
   }
 
   #save(saved: Saved): void {
-    this.#expired = undefined
     this.#storage.setItem(this.#key, JSON.stringify(saved))
   }
+}
+
+/** A guest can't sign in again, so their client is their only way to the device's data. */
+function isHidden({ isExpired, user }: SignedIn): boolean {
+  return isExpired === true && !user.isGuest
+}
+
+function describe<C>({ saved, client }: Opened<C>): AccountState<C> {
+  const { user } = saved
+  if (!saved.isExpired) return { status: 'signed-in', user, client }
+  return { status: 'expired', user, client: isHidden(saved) ? undefined : client }
 }
 
 function hasUnsent({ pending, refused, files, setAside = 0 }: SyncState): boolean {

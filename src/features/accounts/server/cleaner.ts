@@ -6,6 +6,7 @@ import type { AccountsContext } from '../plugin.ts'
 import type { Database } from './database/database.ts'
 import { type Row, TRANSIENT } from './database/tables.ts'
 import { deleteTree } from './delete-tree.ts'
+import { moveEntries } from './move-guest.ts'
 import type { AccountOptions } from './options.ts'
 
 const RETRY_MS = 60_000
@@ -106,8 +107,13 @@ export class Cleaner {
     }
   }
 
-  async #runHook({ id, model, keepsEntries }: Row): Promise<void> {
-    const { node, onDeleted, context } = this.#parts
+  async #runHook({ id, model, linkedTo, movedPaths, keepsEntries }: Row): Promise<void> {
+    const { node, onDeleted, context, database } = this.#parts
+    const user = String(linkedTo)
+    // The guest could write until their deletion.
+    if (movedPaths && database.tables.get('user', user))
+      await moveEntries(node, { guest: id, user, paths: movedPaths as string[] })
+    // Release 0.8.0 has stored this flag for a guest whose entries no hook has moved.
     if (!keepsEntries)
       await onDeleted?.[model as 'user' | 'organization']?.(id, {
         deleteTree: (path) => deleteTree(node, path),

@@ -10,7 +10,6 @@ import { Cleaner } from './cleaner.ts'
 import { Database } from './database/database.ts'
 import { refuseDeletedIds } from './deletion.ts'
 import { Directory } from './directory.ts'
-import { warnOfGuests } from './guests.ts'
 import { Limits } from './limits.ts'
 import { MailFailures } from './mail-failures.ts'
 import { addAccountMetrics } from './metrics.ts'
@@ -52,7 +51,6 @@ export async function openAccounts(
 
   const mails = new MailFailures()
   const auth = await createAuth(options, { database, tokens, mails })
-  warnOfGuests(options, context.options.logger)
   const { adapter } = await auth.$context
   const cleaner = new Cleaner({ node, context, database, adapter, onDeleted: options.onDeleted })
   tables.onChange = (changes) => {

@@ -2,11 +2,11 @@
 import type { AuthContext, BetterAuthPlugin, GenericEndpointContext } from 'better-auth'
 import { createAuthMiddleware, getSessionFromCtx, isAPIError } from 'better-auth/api'
 import { anonymous, type AnonymousOptions } from 'better-auth/plugins/anonymous'
-import { type Logger, warnOperator } from '../../../server/log.ts'
 import type { Constraints } from './database/constraints.ts'
 import type { Database } from './database/database.ts'
 import type { Draft } from './database/draft.ts'
 import type { Row, Tables } from './database/tables.ts'
+import { movedPaths } from './move-guest.ts'
 import { type AccountOptions, pluginIn } from './options.ts'
 import { isSame, sign } from './signature.ts'
 import { rolesOfMember } from './tokens.ts'
@@ -19,8 +19,8 @@ const REQUEST_SECONDS = 86_400
 /** Stored in the row of a linked guest, and then in the marker of their deletion. */
 interface GuestLink {
   readonly linkedTo: string
-  /** True if the app has no hook that could have moved the guest's entries, so `onDeleted.user` must not run. */
-  readonly keepsEntries: boolean
+  /** The paths that the app has passed to `moveGuest`. */
+  readonly movedPaths?: readonly string[] | undefined
 }
 
 type OnLink = (...link: Parameters<Required<AnonymousOptions>['onLinkAccount']>) => Promise<void>
@@ -34,36 +34,40 @@ function guestOptionsIn(options: AccountOptions): AnonymousOptions | undefined {
   return given?.disableDeleteAnonymousUser ? undefined : given
 }
 
-export function warnOfGuests(options: AccountOptions, logger: Logger | undefined): void {
-  const guests = guestOptionsIn(options)
-  if (!guests || guests.onLinkAccount) return
-  const why = "a guest who signs up keeps their teams, but their entries stay under the guest's id"
-  warnOperator(
-    logger,
-    {},
-    `the plugin anonymous has no onLinkAccount: ${why}; move them in that hook`,
-  )
-}
-
 /** Returns options under which the deletion of a linked guest can be told from that of an account. */
-export function withGuests(options: AccountOptions, database: Database): AccountOptions {
+export function withGuests(given: AccountOptions, database: Database): AccountOptions {
+  if (!pluginIn(given, 'anonymous')) return given
+  const options = { ...given, plugins: [...given.plugins!, addressesPlugin()] }
   const guests = guestOptionsIn(options)
   if (!guests) return options
   const linkGuest: OnLink = async (link) => {
-    await guests.onLinkAccount?.(link)
+    await guests.onLinkAccount!(link)
     const { id } = link.anonymousUser.user
     const { user } = link.newUser
     // The plugin deletes no guest in these cases.
     if (user.id === id || user['isAnonymous']) return
-    const guestLink: GuestLink = { linkedTo: user.id, keepsEntries: !guests.onLinkAccount }
+    const guestLink: GuestLink = {
+      linkedTo: user.id,
+      movedPaths: movedPaths.get(link.anonymousUser),
+    }
     await database.transact((draft) => {
       for (const guest of draft.having('user', 'id', id))
         draft.put('user', id, { ...guest, guestLink })
     })
   }
   const { hooks } = anonymous({ ...guests, onLinkAccount: sharingRuns(linkGuest) })
-  const plugins = options.plugins!.map((one) => (one.id === 'anonymous' ? { ...one, hooks } : one))
+  const plugins = options.plugins.map((one) => (one.id === 'anonymous' ? { ...one, hooks } : one))
   return { ...options, plugins: [...plugins, mailedLinksPlugin(database.tables)] }
+}
+
+/** Makes a user of a guest who gets an address. Otherwise a sign-in to another account would delete theirs. */
+function addressesPlugin(): BetterAuthPlugin {
+  const before = async ({ email }: { email?: string }) =>
+    email === undefined ? undefined : { data: { isAnonymous: false } }
+  return {
+    id: 'skerry-guest-addresses',
+    init: () => ({ options: { databaseHooks: { user: { update: { before } } } } }),
+  }
 }
 
 /** Lets the sign-ins of a double click share one run, since two at a time would move the same entries. */

@@ -11,7 +11,12 @@ export function sessionsPlugin(tokens: AccountTokens): BetterAuthPlugin {
       skerryToken: createAuthEndpoint('/skerry-token', { method: 'GET' }, async (call) => {
         const { session, user } = await sessionOf(call)
         const { id, name, email } = user
-        return { token: tokens.issue(session), session: session.id, user: { id, name, email } }
+        const isGuest = user['isAnonymous'] === true
+        return {
+          token: tokens.issue(session),
+          session: session.id,
+          user: { id, name, email, isGuest },
+        }
       }),
       skerryIsDeleted: createAuthEndpoint(
         '/skerry-is-deleted',
