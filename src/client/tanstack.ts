@@ -46,17 +46,21 @@ export interface CollectionOptions<R> {
 
 const UNKNOWN: ListState = { complete: false, live: false, failure: undefined }
 
+/** The pause between two calls of `open` while the app has no open client. */
+const REOPEN_MS = 100
+
 /** The running collections that have failed, with their errors. */
 const failures = new Map<SyncTarget<never>, Error>()
 
 /**
  * Makes the options of a read-only collection for TanStack DB. Each row is an entry, and its key is the path. The
- * collection is empty while its watch has no value, as after a change of user. Write through the client.
- * @param open called whenever TanStack DB starts the collection; the watch is closed when it cleans up
+ * collection is empty while its watch has no value, as after a change of user, or has ended. Write through the client.
+ * @param open called whenever TanStack DB starts the collection, and after its client has closed until it gives the
+ * watch of another. It may return undefined while there is no client. The watch is closed when TanStack DB cleans up.
  * @example const bookings = createCollection(collectionOptions(() => client.watch('bookings/*')))
  */
 export function collectionOptions<R extends Row>(
-  open: () => Watch<readonly R[]>,
+  open: () => Watch<readonly R[]> | undefined,
 ): CollectionOptions<R> {
   const listeners = new Set<() => void>()
   let running: ListState | undefined
@@ -66,27 +70,51 @@ export function collectionOptions<R extends Row>(
   }
 
   function sync(target: SyncTarget<R>): () => void {
-    const watch = open()
+    let watch = openWatch(open)
     let shown: readonly R[] | undefined
+    /** The error of the last call of `open`. */
+    let openFailure: Error | undefined
+    let cancelReopen: (() => void) | undefined
 
     function refresh(): void {
-      const { failure } = watch
+      if (watch?.ended) {
+        watch.close()
+        watch = undefined
+      }
+      if (!watch) cancelReopen ??= schedule(reopen)
+      const failure = watch ? watch.failure : openFailure
       const before = shown
-      shown = failure ? undefined : watch.value
+      running = watch ?? { ...UNKNOWN, failure }
+      shown = failure ? undefined : watch?.value
       if (shown !== before) writeDifference(target, before ?? [], shown ?? [])
       if (failure) {
         if (failures.get(target) !== failure) target.markError(failure)
         failures.set(target, failure)
-      } else if (failures.delete(target) || shown || watch.unavailable) target.markReady()
+      } else if (failures.delete(target) || shown || watch?.unavailable) target.markReady()
       if (before && !shown) updateFailedQueries()
       notify()
     }
 
-    running = watch
-    watch.listen(refresh)
+    /** Nothing tells of the app's next client, so this asks again and again. */
+    function reopen(): void {
+      cancelReopen = undefined
+      const before = openFailure
+      try {
+        watch = openWatch(open)
+        openFailure = undefined
+      } catch (error) {
+        openFailure ??= error as Error
+      }
+      watch?.listen(refresh)
+      if (watch || openFailure !== before) refresh()
+      else cancelReopen = schedule(reopen)
+    }
+
+    watch?.listen(refresh)
     refresh()
     return () => {
-      watch.close()
+      cancelReopen?.()
+      watch?.close()
       failures.delete(target)
       running = undefined
       notify()
@@ -104,6 +132,26 @@ export function collectionOptions<R extends Row>(
     sync: { sync, rowUpdateMode: 'full' },
     utils: { subscribe, snapshot: combined(() => [running ?? UNKNOWN]) },
   }
+}
+
+/** A program that has closed its client must be able to end, so this timer does not keep Node running. */
+function schedule(reopen: () => void): () => void {
+  const timer = setTimeout(reopen, REOPEN_MS)
+  const handle = timer as { unref?(): void }
+  handle.unref?.()
+  return () => clearTimeout(timer)
+}
+
+/** Returns undefined while the app has no open client. */
+function openWatch<W extends Watch<unknown>>(open: () => W | undefined): W | undefined {
+  try {
+    const watch = open()
+    if (!watch?.ended) return watch
+    watch.close()
+  } catch (error) {
+    if ((error as { code?: unknown } | undefined)?.code !== 'SKERRY_CLIENT_CLOSED') throw error
+  }
+  return undefined
 }
 
 /**

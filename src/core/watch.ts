@@ -79,6 +79,11 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return this.#watched.failure
   }
 
+  /** True once no more updates will come, as after its client has closed. */
+  get ended(): boolean {
+    return this.#closed || this.#watched.ended
+  }
+
   /**
    * Calls `next` with each new value, and at once with the current one if it is known. Returns a function that
    * unsubscribes.

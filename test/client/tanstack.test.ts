@@ -10,10 +10,11 @@ import { lineTo, NOWHERE } from './offline/tablet.ts'
 const KEPT = { offline: true, keep: ['bookings/*', 'customers/*'] }
 
 /** Joins each customer with the sum of their bookings. */
-function screenOf(client: Client) {
+function screenOf(given: Client | (() => Client | undefined)) {
+  const getClient = typeof given === 'function' ? given : () => given
   const collectionOf = <T>(glob: `${string}/*`) =>
     createCollection({
-      ...collectionOptions(() => client.watch<T>(glob)),
+      ...collectionOptions(() => getClient()?.watch<T>(glob)),
       autoIndex: 'eager',
       defaultIndexType: BasicIndex,
     })
@@ -86,6 +87,30 @@ test.each<[string, ClientOptions]>([
   user.token = 'ada-0123456789abcdef'
   await client.refreshUser()
   await expect.poll(shown).toEqual(['Kay 1', 'Mia 20'])
+})
+
+test.each(['close', 'erase'] as const)(
+  'a join is emptied by %s, and follows the next client',
+  async (end) => {
+    const { node, connect } = await nodeWithBookings()
+    let client = connect(KEPT)
+    const { shown, lists } = screenOf(() => client)
+    await expect.poll(shown).toEqual(['Kai 21', 'Mia 300'])
+    await client[end]()
+    expect([shown(), lists.snapshot().complete]).toEqual([[], false])
+    await node.state.delete('customers/kai')
+    client = connect({})
+    await expect.poll(shown).toEqual(['Mia 300'])
+    await expect.poll(lists.snapshot).toEqual({ complete: true, live: true, failure: undefined })
+  },
+)
+
+test('a collection that starts without a client waits for one', async () => {
+  const { connect } = await nodeWithBookings()
+  const app: { client?: Client } = {}
+  const { shown } = screenOf(() => app.client)
+  app.client = connect({})
+  await expect.poll(shown).toEqual(['Kai 21', 'Mia 300'])
 })
 
 test('an offline write shows as a pending row, and no other row is written', async () => {
