@@ -16,6 +16,7 @@ export type { ClientOptions } from './client/options.ts'
 export type { KeptList } from './client/kept-list.ts'
 export type { SocketClass, SocketLike } from './client/platform.ts'
 export { type Credentials, type SignedIn, signIn } from './client/sign-in.ts'
+export { SAME_USER } from './client/token-source.ts'
 export type { LeaderStanding } from './core/fleet/report.ts'
 export type { Rights } from './core/protocol/greeting.ts'
 export type {

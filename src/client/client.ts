@@ -494,7 +494,9 @@ export class Client {
     const scope = this.#scope()
     if (allUsers && !unsent)
       throw clientError('CLIENT_OPTION_INVALID', 'allUsers', 'it needs unsent')
-    if (scope.identified && this.#identity.current && !allUsers) await scope.identified
+    // Otherwise the client closes at once, and erases when the first token has come.
+    const needsUser = this.#identity.current ?? this.#tokenFailure ?? !unsent
+    if (scope.identified && needsUser && !allUsers) await scope.identified
     const waiting = !unsent && this.#awaitDelivery()
     if (waiting) await waiting
     const left = unsent ? 0 : await this.#offline?.unsent()
@@ -539,6 +541,8 @@ export class Client {
   }): Promise<void> | undefined {
     this.#connection.close()
     this.#hello = undefined
+    if (erase?.allUsers && !this.#identity.current)
+      this.#identity.read(undefined, this.#identity.scope)
     // An erase has to wait for the first token, which determines whose data to erase.
     if (!erase || this.#identity.current) this.#identity.close()
     // A later `close()` must not wait for a first connection.
@@ -575,6 +579,7 @@ export class Client {
     const assertNothingLeft = async (): Promise<void> => {
       if (await this.#offline?.hasLeftWrites(scope)) throw clientError('USER_CHANGED')
     }
+    if (!this.#identity.current) await scope.identified
     for (;;) {
       if (scope.state === 'ended') {
         await assertNothingLeft()
@@ -618,6 +623,7 @@ export class Client {
   #endpoint({ state }: UserScope): Endpoint | undefined {
     this.#assertOpen()
     if (state === 'ended') throw clientError('USER_CHANGED')
+    if (this.#tokenFailure) throw this.#tokenFailure
     if (state === 'pending') return undefined
     const { endpoint } = this.#connection
     const { lastError } = this.sync.state
@@ -631,6 +637,12 @@ export class Client {
     return this.#identity.scope
   }
 
+  /** The error of a token function that has not answered yet. */
+  get #tokenFailure(): ClientError | undefined {
+    const { lastError } = this.sync.state
+    return lastError?.code === 'SKERRY_TOKEN_FAILED' ? lastError : undefined
+  }
+
   #assertOpen(): void {
     if (this.#closed) throw clientError('CLIENT_CLOSED')
   }
@@ -641,6 +653,7 @@ export class Client {
     const shared = new SharedWatch(++this.#lastId, pattern, this.#onReset)
     this.#watches.set(pattern, shared)
     this.#watchesById.set(shared.id, shared)
+    shared.failure = this.#tokenFailure
     if (this.#offline === undefined) this.#subscribe(shared)
     else void this.#offline.openWatch(shared)
     return shared
@@ -709,6 +722,8 @@ export class Client {
 
   #followUser(change: UserChange): void {
     const offline = this.#offline
+    if (this.#tokenFailure) this.sync.change({ lastError: undefined })
+    for (const shared of this.#watches.values()) shared.recover('SKERRY_TOKEN_FAILED')
     // Offline mode withdraws any other data when it changes storages.
     const withdraws = offline ? change === 'ended' && offline.showsFormerUser : change
     if (withdraws) for (const shared of this.#watches.values()) shared.clear()
@@ -769,6 +784,8 @@ export class Client {
   /** Reports the error of a watch. If the node was full, asks again until it has room, and reports only the first. */
   #watchFailed(shared: SharedWatch, fields: ReadonlyMap<string, string>): void {
     const error = errorIn(fields.get('error')!)
+    // Offline mode withdraws its entries by the user's permissions.
+    if (error.status === 403 && !this.#offline) return shared.forbid(error)
     if (!fields.has('retry')) return shared.fail(error)
     // With a version, the node's first answer would end the failure before the list is loaded.
     shared.forget()

@@ -6,7 +6,7 @@ export type NodeTokens = readonly (string | undefined)[]
 /** The key of the empty token, with which a page starts before anybody has signed in. */
 export const NO_TOKEN = 't0'
 
-/** The key of a client whose token function has failed from the start. It stands for the device's last user. */
+/** The key of a client that has started without a token, as by `SAME_USER`. It stands for the device's last user. */
 export const LAST_USER = 'last'
 
 /** The maximum number of opaque tokens whose users are remembered. The oldest tokens are dropped first. */
@@ -33,7 +33,9 @@ export interface UserScope {
   /** The last of the scopes that this one has joined, or else itself. */
   readonly newest: UserScope
   readonly state: ScopeState
-  /** Defined while the scope is pending. Rejects if the client closes first. */
+  /** True if the token was removed, and no node has greeted the client since. The next user must not get its writes. */
+  readonly isSignedOut: boolean
+  /** Defined while the scope is pending. Rejects if the client closes first, or the first token can't be read. */
   readonly identified: Promise<void> | undefined
 }
 
@@ -57,6 +59,7 @@ class Scope implements UserScope {
   readonly hasFirstToken: boolean
   principal: string | undefined
   isGreeted = false
+  isSignedOut = false
   /** True once the storage map has been searched for the key. */
   isLookedUp = false
   joined: Scope | undefined
@@ -95,6 +98,9 @@ export interface IdentityHost {
 
 /** Decides who the user is. It sees every token and every greeting before anything is sent, and has no IO or timers. */
 export class Identity {
+  /** Resolves once there is a current scope. Rejects if none will come. */
+  readonly known: Promise<void>
+  #settleKnown!: { resolve(): void; reject(error: Error): void }
   readonly #host: IdentityHost
   readonly #hasStorage: boolean
   /** The users that nodes have named for opaque tokens, by key. */
@@ -112,6 +118,8 @@ export class Identity {
   constructor(host: IdentityHost, hasStorage: boolean) {
     this.#host = host
     this.#hasStorage = hasStorage
+    this.known = new Promise((resolve, reject) => (this.#settleKnown = { resolve, reject }))
+    this.known.catch(() => undefined)
     this.expectToken()
   }
 
@@ -164,6 +172,16 @@ export class Identity {
     }
   }
 
+  /** Fails the calls that wait for the first token, and further ones until it is read. */
+  failed(error: Error, asker: UserScope): void {
+    const count = this.#pending.findIndex(({ scope }) => scope === asker) + 1
+    for (const pending of this.#pending.slice(0, count)) {
+      pending.reject(error)
+      pending.scope.identified = Promise.reject(error)
+      pending.scope.identified.catch(() => undefined)
+    }
+  }
+
   /** Takes a node's greeting. */
   greeted(node: string, principal: string): void {
     let scope = this.#current!
@@ -175,6 +193,7 @@ export class Identity {
     if (isOther && !isFailover) scope = this.#begin()
     scope.principal = principal
     scope.isGreeted = true
+    scope.isSignedOut = false
     this.#lastGreeting = { node, keys, principal }
     if (principal && isOpaque(scope.key)) this.#principals.set(scope.key, principal)
     if (this.#principals.size > MAX_TOKENS)
@@ -200,16 +219,20 @@ export class Identity {
   }
 
   /** Fails the calls that wait for a token. */
-  close(): void {
-    for (const pending of this.#pending) pending.reject(clientError('CLIENT_CLOSED'))
+  close(error: Error = clientError('CLIENT_CLOSED')): void {
+    this.#settleKnown.reject(error)
+    for (const pending of this.#pending) pending.reject(error)
   }
 
   #begin(): Scope {
-    if (this.#current) {
-      this.#current.ownState = 'undecided'
-      this.#undecided.push(this.#current)
+    const before = this.#current
+    if (before) {
+      before.ownState = 'undecided'
+      this.#undecided.push(before)
     }
+    this.#settleKnown.resolve()
     const scope = (this.#current = new Scope(this.#keys))
+    scope.isSignedOut = scope.key === NO_TOKEN && before !== undefined && hasToken(before)
     scope.principal = this.#principals.get(scope.key)
     scope.isLookedUp = !this.#hasStorage
     return scope
@@ -257,6 +280,10 @@ function joins(earlier: Scope, next: Scope): boolean | undefined {
 
 function nameOf({ key, principal }: Scope): string | undefined {
   return isJwt(key) ? principal || subjectIn(key) : principal
+}
+
+function hasToken({ key }: Scope): boolean {
+  return key !== NO_TOKEN && key !== LAST_USER
 }
 
 function isJwt(key: string): boolean {

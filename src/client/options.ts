@@ -11,15 +11,22 @@ import type { OpenEngine } from './offline/storage/engine.ts'
 import type { KeptTarget } from './offline/storage/schema.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import type { SignedIn } from './sign-in.ts'
+import { SAME_USER } from './token-source.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
 export type Addresses = string | readonly string[]
 
+type TokenAnswer = string | typeof SAME_USER
+
 /** The options of `connect`. `Kept` is the type of the items of `keep`. */
 export interface ClientOptions<Kept extends string | KeptList = string | KeptList> {
-  /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
-  readonly token?: string | ((node: string) => string | Promise<string>)
+  /**
+   * A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. It
+   * returns `''` if nobody is signed in, and {@link SAME_USER} if only the network is missing. If it throws at the start,
+   * calls fail with SKERRY_TOKEN_FAILED until it gives a token.
+   */
+  readonly token?: string | ((node: string) => TokenAnswer | Promise<TokenAnswer>)
   /**
    * Called with each token that the client gets by `signIn` or by renewing a sign-in, and with the address of its node.
    * Save it for the next start. Never called after `close()`. If it throws or rejects, the client logs a warning.
@@ -200,8 +207,10 @@ function tokensOf(
   if (typeof token !== 'function') return () => () => token
   return async () => {
     const asked = token.length === 0 ? addresses.slice(0, 1) : addresses
-    const tokens = await Promise.all(asked.map(async (address) => token(address)))
-    // This only warns, since a token function that throws stands for the former user.
+    const answers = await Promise.all(asked.map(async (address) => token(address)))
+    if (answers.includes(SAME_USER)) return undefined
+    const tokens = answers as string[]
+    // This only warns, since a running client would take an error for the former user.
     for (const mistake of tokens.map(tokenMistake)) if (mistake) warn(mistake)
     return (url) => tokens[urls.indexOf(url)] ?? tokens[0]
   }

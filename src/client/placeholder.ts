@@ -118,7 +118,9 @@ class Withdrawal {
   }
 
   #follow(): void {
-    const { value, complete, failure, ended } = this.shared
+    const { value, complete, failure, ended, isForbidden } = this.shared
+    // Plain listeners get only the error, since an empty list would empty a mirror.
+    if (isForbidden) return
     if (value !== undefined) this.#unblock(value, complete)
     else if (this.#shown !== undefined) {
       for (const path of pathsOf(this.#shown)) this.paths.add(path)
@@ -188,7 +190,7 @@ class PlaceholderWatch extends Watch<unknown, ClientError> {
         },
       }
       return this.observe(observer, () => {
-        if (this.value !== undefined) return false
+        if (this.value !== undefined || this.#withdrawal.shared.isForbidden) return false
         void this.#logFailure(() => listener.hide?.())
         return true
       })

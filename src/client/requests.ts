@@ -39,6 +39,7 @@ export class Requests {
    */
   ask(scope: UserScope, fields: string, repeatable: boolean): Promise<string> {
     if (!repeatable && scope.state === 'ended') return Promise.reject(clientError('USER_CHANGED'))
+    if (!repeatable && scope.newest.isSignedOut) return Promise.reject(clientError('SIGNED_OUT'))
     if (this.#waiting.size >= MAX_WAITING) {
       return Promise.reject(clientError('CLIENT_BUSY', MAX_WAITING))
     }
@@ -49,6 +50,7 @@ export class Requests {
       this.#trySend(waiting)
       this.#waiting.set(id, waiting)
       if (!waiting.sent) this.#queue(id, waiting)
+      scope.identified?.catch((error: ClientError) => this.#failIfUnsent(id, error))
     })
   }
 
@@ -78,6 +80,8 @@ export class Requests {
   flush(): void {
     for (const [id, waiting] of this.#waiting) {
       if (!waiting.repeatable && waiting.scope.state === 'ended') this.#failIfUnsent(id)
+      else if (!waiting.repeatable && waiting.scope.newest.isSignedOut)
+        this.#failIfUnsent(id, clientError('SIGNED_OUT'))
       else this.#trySend(waiting)
     }
   }
@@ -113,9 +117,9 @@ export class Requests {
     waiting.cancel = this.#platform.after(UNSENT_TIMEOUT_MS, () => this.#failIfUnsent(id))
   }
 
-  #failIfUnsent(id: number): void {
+  #failIfUnsent(id: number, error?: ClientError): void {
     if (this.#waiting.get(id)?.sent === false) {
-      this.#fail(id, clientError('OFFLINE', 'the request was not sent'))
+      this.#fail(id, error ?? clientError('OFFLINE', 'the request was not sent'))
     }
   }
 

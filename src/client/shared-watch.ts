@@ -18,6 +18,8 @@ export class SharedWatch implements Watched<ClientError> {
   /** True while a value from the node is on its way into the device's table. */
   isTaking = false
   ended = false
+  /** True while the value is gone because the node has refused it to the same user. */
+  isForbidden = false
   /** The number of times in a row that the node had no room for it, on this connection. */
   refusals = 0
   cancelRetry: (() => void) | undefined
@@ -48,6 +50,7 @@ export class SharedWatch implements Watched<ClientError> {
     const shown = value === this.held?.value ? value : sharedValue(this.value, value)
     if (shown === this.value && complete === this.complete) return this.setLive(live)
     this.value = shown
+    this.isForbidden = false
     this.complete = complete
     this.live = live
     if (live) this.failure = undefined
@@ -70,10 +73,18 @@ export class SharedWatch implements Watched<ClientError> {
   /** Drops all data of the previous user. {@link SharedWatch.notify} must follow. */
   clear(): void {
     // That user's failure would keep the next value from the listeners.
-    if (this.value !== undefined) this.failure = undefined
+    if (this.value !== undefined || this.isForbidden) this.failure = undefined
     this.forget()
     this.value = undefined
-    this.live = this.#isUnreachable = false
+    this.live = this.#isUnreachable = this.isForbidden = false
+  }
+
+  /** Drops the value that the user may no longer read, and fails. */
+  forbid(error: ClientError): void {
+    this.isForbidden ||= this.value !== undefined
+    this.forget()
+    this.value = undefined
+    this.fail(error)
   }
 
   get unavailable(): boolean {
@@ -104,6 +115,13 @@ export class SharedWatch implements Watched<ClientError> {
   fail(error: ClientError): void {
     this.failure = error
     this.live = false
+    this.notify()
+  }
+
+  /** Ends a failure with this code, whose cause has gone. */
+  recover(code: string): void {
+    if (this.failure?.code !== code) return
+    this.failure = undefined
     this.notify()
   }
 

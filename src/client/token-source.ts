@@ -2,14 +2,24 @@ import { sessionToken } from '../core/session.ts'
 import type { Tokens } from './dial.ts'
 import type { SignedIn } from './sign-in.ts'
 
+/**
+ * What a `token` function returns if its user is still signed in, but there is no network to get their token. An offline
+ * client then opens the data of the user who was there last, unless they have signed out.
+ * @example token: async () => (await provider.getToken()) ?? (provider.hasSession ? SAME_USER : '')
+ */
+export const SAME_USER: unique symbol = /* @__PURE__ */ Symbol.for('skerry.sameUser')
+
 /** An `onToken` may save without returning its promise, so the client looks for the token again after these pauses. */
 const FIRST_SAVE_CHECK_MS = 250
 const LAST_SAVE_CHECK_MS = 16_000
 
 export interface TokenSource {
   readonly urls: readonly string[]
-  /** @param isRefresh true if the app has said that its token has changed */
-  readonly tokens: (isRefresh?: boolean) => Tokens | Promise<Tokens>
+  /**
+   * Gives undefined for {@link SAME_USER}.
+   * @param isRefresh true if the app has said that its token has changed
+   */
+  readonly tokens: (isRefresh?: boolean) => Tokens | Promise<Tokens | undefined>
   /** Hands the app a new token of the node with this live socket. May return a promise of its save. */
   readonly onToken: (signedIn: SignedIn, url: string) => unknown
   /** True if the app has both `onToken` and a token function, so that its tabs may share a saved token. */
@@ -30,13 +40,14 @@ export function afterSignIn<Source extends TokenSource>(
   let isOverdue = false
   const isOwnAt = (given: Tokens, url: string): boolean =>
     sessionToken(given(url))?.session === sessionToken(own(url))?.session
-  const areOwn = (given: Tokens): boolean => app.urls.some((url) => isOwnAt(given, url))
-  const tokens = async (isRefresh = false): Promise<Tokens> => {
+  const areOwn = (given: Tokens | undefined): boolean =>
+    given !== undefined && app.urls.some((url) => isOwnAt(given, url))
+  const tokens = async (isRefresh = false): Promise<Tokens | undefined> => {
     if (isRefresh && app.hasTokenFunction) isSaved = true
     if (!isSaved && isOverdue) await checkSave(Infinity)
     if (!isSaved) return own
     const given = await app.tokens()
-    if (!areOwn(given)) return given
+    if (!given || !areOwn(given)) return given
     // The saved token may have been renewed by another tab, but an app that saves just one lacks those of other nodes.
     return (url) => (isOwnAt(given, url) ? given : own)(url)
   }

@@ -241,8 +241,8 @@ describe('a watch', () => {
 
   test('is live again, and without its failure, once the node confirms its version', async () => {
     const { socket, watch, id } = await watching()
-    await socket().say(id, { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' } })
-    expect([watch.live, watch.failure?.status]).toEqual([false, 403])
+    await socket().say(id, { error: { code: 'SKERRY_READ_FAILED', status: 503, message: 'no' } })
+    expect([watch.live, watch.failure?.status]).toEqual([false, 503])
     await socket().say(id, { result: null })
     expect([watch.live, watch.failure]).toEqual([true, undefined])
     await socket().end()

@@ -143,20 +143,19 @@ test('a task that awaits a read after the empty value overwrites nothing at the 
   expect(await errorOfSet()).toBeUndefined()
 })
 
-test('a write that waits for a connection fails at a sign-out, and a later one is sent', async () => {
+test('a write that waits for a connection fails at a sign-out, and so does a later one', async () => {
   let token = tokenOf('ada')
   const { client, socket, signIn } = await pageOfAda({ token: () => token })
   await socket().end()
   const ofAda = client.set('sales/1', 1).catch((error: unknown) => error)
   token = ''
   await pass(1000)
-  const ofNobody = client.set('sales/2', 2)
+  const ofNobody = client.set('sales/2', 2).catch((error: unknown) => error)
   await signIn('bob')
   await socket().greet({ principal: 'bob' })
-  expect(socket().all('set')).toMatchObject([{ path: 'sales/2' }])
-  await socket().say(socket().all('set')[0]!.id, { result: null })
+  expect(socket().all('set')).toEqual([])
   expect(await ofAda).toMatchObject({ code: 'SKERRY_OFFLINE' })
-  expect(await ofNobody).toMatchObject({ outcome: 'written' })
+  expect(await ofNobody).toMatchObject({ code: 'SKERRY_SIGNED_OUT' })
 })
 
 test('a watch that is refused to the next user blocks a set for only 5 s', async () => {

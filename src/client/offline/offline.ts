@@ -191,7 +191,7 @@ export class Offline {
     this.#queued = all
     try {
       await this.#checked
-      const written = await this.#change(scope, async (session) =>
+      const written = await this.#storeWork(scope, async (session) =>
         session.isDurable ? session.write(copies, queued) : undefined,
       )
       return written ?? (await this.#writeDirectly(copies, send))
@@ -254,7 +254,7 @@ export class Offline {
 
   /** Resolves to false if the storage is only in memory, so that the caller must upload the file. */
   async putFile(scope: UserScope, file: FileReference, content: Content): Promise<boolean> {
-    const isStored = await this.#change(scope, async ({ files, isDurable }) => {
+    const isStored = await this.#storeWork(scope, async ({ files, isDurable }) => {
       if (isDurable) await files.put(file, content)
       return isDurable
     })
@@ -340,7 +340,7 @@ export class Offline {
           host.encryption ? import('./session/encrypted-device.ts') : import('./session/device.ts'),
         'Device',
       ),
-      host.identity.scope.identified,
+      host.identity.known,
       host.migrations &&
         host.platform
           .load(() => import('./session/migrating-device.ts'), 'addTranslator')
@@ -367,9 +367,24 @@ export class Offline {
     )
   }
 
-  async #change<T>(scope: UserScope, use: (session: UserSession) => Promise<T>): Promise<T> {
+  /** Makes a change that leaves something to deliver. */
+  #storeWork<T>(scope: UserScope, use: (session: UserSession) => Promise<T>): Promise<T> {
+    return this.#change(scope, use, true)
+  }
+
+  async #change<T>(
+    scope: UserScope,
+    use: (session: UserSession) => Promise<T>,
+    isWrite = false,
+  ): Promise<T> {
     this.#device?.retryKey()
-    return (await this.#start()).change(scope, use)
+    const starting = this.#start()
+    // The device does not start while the token function fails.
+    const device = await Promise.race([
+      starting,
+      scope.identified?.then(() => starting) ?? starting,
+    ])
+    return device.change(scope, use, isWrite)
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import files, { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import { SAME_USER } from '../../../src/client.ts'
 import { storageOf } from '../../../src/client/offline/storage/open.ts'
 import { isFull } from '../../../src/client/offline/error.ts'
 import { Cutter } from '../../browser/cutter.ts'
@@ -263,7 +264,7 @@ test('a second process cannot use a directory that is in use, and reports that',
 })
 
 test('erase refuses also when the connection fails before the storage is read', async () => {
-  const token = () => Promise.reject(new Error('no network'))
+  const token = (): typeof SAME_USER => SAME_USER
   const options = { offline: true, directory: scratchDir(), token }
   const { url } = await runningNode()
   const before = connected(url, options)

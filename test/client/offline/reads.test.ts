@@ -218,21 +218,12 @@ describe('the storage of a user', () => {
     expect(client.sync.state).toMatchObject({ ready: true, storage: 'lasting' })
   })
 
-  test.for([
-    ['throws', (): Promise<string> => Promise.reject(new Error('signed out')), 1],
-    ['returns no token', (): string => '', 0],
-    ['is absent', undefined, 0],
-  ] as const)('warns of its risks if the token function %s', async ([, token, shown]) => {
+  test('warns if it is only in memory', async () => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
     onTestFinished(() => warn.mockRestore())
-    await scriptedClient({ offline: true, storage: undefined, ...(token && { token }) })
+    await scriptedClient({ offline: true, storage: undefined })
     await pass(1)
-    const count = (text: string) =>
-      warn.mock.calls.filter(([one]) => `${one}`.includes(text)).length
-    expect([count("last user's offline data"), count('writes need a connection')]).toEqual([
-      shown,
-      1,
-    ])
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('writes need a connection')]])
   })
 
   test('follows a new token once the writes made with it are delivered', async () => {

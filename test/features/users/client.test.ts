@@ -2,7 +2,7 @@ import { text } from 'node:stream/consumers'
 import { runInThisContext } from 'node:vm'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
+import { type Client, type ClientOptions, connect, SAME_USER, signIn } from '../../../src/client.ts'
 import { LinkProxy } from '../../../src/testing.ts'
 import { blocks } from '../../guides/blocks.ts'
 import { directory } from '../../server/directory.ts'
@@ -154,7 +154,7 @@ test('a token function that answers after a sign-in does not bring the previous 
 
 test.each([
   ['has no token', {}, undefined],
-  ['has a token function that fails', { token: () => Promise.reject(new Error('no')) }, undefined],
+  ['has no network for its first token', { token: (): typeof SAME_USER => SAME_USER }, undefined],
   ['is a visitor', {}, [{ verbs: ['read' as const], paths: ['news/*'] }]],
 ])('what a client writes while it %s arrives after the sign-in', async (_, options, anonymous) => {
   const { office } = await officeWith({ people: users, ...(anonymous && { anonymous }) })
@@ -291,12 +291,16 @@ async function afterSignOut({ isDelivered }: { isDelivered: boolean }) {
   }
   const after = async (event: string): Promise<Client> => {
     if (event === 'a reload') return client.close().then(open)
-    if (event === "a guest's write") await client.set('sales/guest', 1)
-    if (event === 'an anonymous connection') {
+    if (event !== 'nothing else') {
       // As from `localStorage.token`. An empty token opens no connection.
       saved = undefined as never
       line.heal()
       await expect.poll(() => client.sync.state.online).toBe(true)
+    }
+    if (event === "a guest's write") {
+      line.cut()
+      await expect.poll(() => client.sync.state.online).toBe(false)
+      await client.set('sales/guest', 1)
     }
     return client
   }

@@ -43,9 +43,6 @@ const REOPEN_MS = 1000
 
 const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED|STORAGE_DAMAGED)/
 
-const LAST_USER_SHOWN =
-  "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
-
 /** Returns the name that a node has given to the scope's user. */
 function holderOf({ isGreeted, principal }: UserScope): string | undefined {
   return isGreeted ? principal : undefined
@@ -54,6 +51,8 @@ function holderOf({ isGreeted, principal }: UserScope): string | undefined {
 /** A change by the app, from its call until it has ended. */
 interface Call {
   readonly scope: UserScope
+  /** True if the change leaves something to deliver. */
+  readonly isWrite: boolean
   /** Makes the change, and resolves the call. */
   run(session: UserSession): Promise<void>
   reject(error: unknown): void
@@ -116,8 +115,6 @@ export class Device implements Users {
     this.#eraser = new Eraser(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
     this.#scope = this.#shown = host.identity.current!
-    if (this.#scope.key === LAST_USER && !host.device)
-      host.platform.globals.console?.warn(LAST_USER_SHOWN)
     this.#opening = this.#openFor(userOf(host, this.#scope))
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
@@ -158,11 +155,15 @@ export class Device implements Users {
   /**
    * Makes a change in this user's session, once all switches have ended. Repeats it if the storage has passed to another
    * token. Calls keep their order.
-   * @throws SKERRY_USER_CHANGED
+   * @throws SKERRY_USER_CHANGED, SKERRY_SIGNED_OUT
    */
-  change<T>(scope: UserScope, use: (session: UserSession) => Promise<T>): Promise<T> {
+  change<T>(
+    scope: UserScope,
+    use: (session: UserSession) => Promise<T>,
+    isWrite: boolean,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
-      const call: Call = { scope, run: (session) => use(session).then(resolve), reject }
+      const call: Call = { scope, isWrite, run: (session) => use(session).then(resolve), reject }
       scope.identified?.catch(reject)
       this.#calls.add(call)
       this.#serve(call)
@@ -232,6 +233,7 @@ export class Device implements Users {
     this.#sync?.end()
     this.#sync = undefined
     this.#latest?.disconnect()
+    this.#serveWaiting()
   }
 
   async switchTo(holder: string): Promise<void> {
@@ -361,6 +363,7 @@ export class Device implements Users {
     if (erase?.allUsers) return this.#eraseAllUsers()
     if (!erase) this.#encrypted?.cancel()
     this.#isClosed = true
+    this.#serveWaiting()
     this.#stranded.close()
     this.#sync?.end()
     this.#reopenTimer.cancel()
@@ -411,7 +414,12 @@ export class Device implements Users {
     if (call.running || this.#isWritingToFormer) return
     if (scope.state === 'pending' || !(this.#current ?? this.#failure)) return
     const session = this.#failure ? undefined : this.#sessionOf(scope)
-    if (session && session !== call.session) call.running = this.#run(call, session)
+    if (session && call.isWrite && this.#isSignedOut(scope, session)) {
+      // The first greeting may yet name a cookie's user, or accept an anonymous visitor.
+      if (scope.state === 'current' && !this.#host.isUnreachable() && !this.#isClosed) return
+      this.#calls.delete(call)
+      call.reject(clientError('SIGNED_OUT'))
+    } else if (session && session !== call.session) call.running = this.#run(call, session)
     else {
       if (!this.#failure) this.#interrupted.add(scope)
       this.#calls.delete(call)
@@ -419,6 +427,11 @@ export class Device implements Users {
         this.#failure ?? clientError(session && this.#isClosed ? 'CLIENT_CLOSED' : 'USER_CHANGED'),
       )
     }
+  }
+
+  /** True if the next user would deliver a write as their own. With `device`, the app wants that. */
+  #isSignedOut({ isGreeted }: UserScope, { stored }: UserSession): boolean {
+    return !isGreeted && !this.#host.device && this.#storages.isSignedOut(stored.name)
   }
 
   #sessionOf(scope: UserScope): UserSession | undefined {

@@ -15,6 +15,7 @@ import {
   selectByPrincipal,
   selectByToken,
   storagesOfKey,
+  storagesOfNobody,
   type StorageUser,
   temporaryOf,
   withoutReservation,
@@ -38,6 +39,7 @@ export class Storages {
   readonly #namedTokens = new Map<string, string>()
   readonly #inOrder = serial()
   #map: StorageMap = {}
+  #expectsUser = false
   /** The keys of the selected user: that of their storage, then that of their token. */
   #keys: readonly string[] = []
 
@@ -52,6 +54,11 @@ export class Storages {
   /** The map as of this client's last selection. */
   get map(): StorageMap {
     return this.#map
+  }
+
+  /** True if a user has left this device, and no node has greeted an anonymous visitor since. */
+  isSignedOut(name: string): boolean {
+    return this.#expectsUser && storagesOfNobody(this.#map).includes(name)
   }
 
   /** Reads the map with the changes of other tabs. */
@@ -147,16 +154,21 @@ export class Storages {
       if (this.#keys.length === 0) this.#map = map
       return chosen
     }
+    const expectsUser = (before: boolean): boolean => {
+      const isOfUser = !storagesOfNobody(chosen).includes(chosen['last']!)
+      return (this.#expectsUser = isOfUser || (before && holder === undefined))
+    }
     let spare: string[] = []
     let unsaved = await this.#update((map) => {
       choose(map)
       spare = Object.values(map).filter((name) => isNew && name !== inUse && isAbandoned(map, name))
       return spare.length > 0 ? map : chosen
-    })
+    }, expectsUser)
     if (spare.length > 0) {
       const name = await this.#reuseOne(spare)
-      unsaved = await this.#update((map) =>
-        choose(name && isAbandoned(map, name) ? withoutReservation(map, name) : map),
+      unsaved = await this.#update(
+        (map) => choose(name && isAbandoned(map, name) ? withoutReservation(map, name) : map),
+        expectsUser,
       )
     }
     // A storage that the stored map lacks would pass to the next user, with all that is written to it.
@@ -197,10 +209,14 @@ export class Storages {
         Object.entries(map).filter(([key, each]) => !(key in known && this.#erased.has(each))),
       )
     let isShared = false
+    let expectsUser = false
     await base.purge(['record'], async (tables) => {
       isShared = Object.keys(others(await mapIn(tables))).length > 0
+      expectsUser = (await tables.storageMap.get(STORAGE_MAP_KEY))?.expectsUser === true
       if (!isShared) tables.storageMap.delete(STORAGE_MAP_KEY)
     })
+    // A full device does without this flag. So does an encrypted one, whose key goes only if nothing is stored.
+    if (!isShared && expectsUser && !this.#connect) await this.#update(others, () => true)
     if (isShared && (await this.#update(others))) return
     this.#erased.clear()
     // A purge wipes the replaced row from the disk.
@@ -218,16 +234,28 @@ export class Storages {
   }
 
   /** Resolves to the error if the map was read and changed, but could not be saved. */
-  async #update(change: (map: StorageMap) => StorageMap): Promise<{ error: unknown } | undefined> {
+  async #update(
+    change: (map: StorageMap) => StorageMap,
+    expects = (before: boolean) => before,
+  ): Promise<{ error: unknown } | undefined> {
     let isRead = false
     try {
       await this.#database(this.#host.name).changeShared(async (tables) => {
-        const [before, mark] = await Promise.all([mapIn(tables), tables.records.get(ENCRYPTED_KEY)])
+        const [row, mark] = await Promise.all([
+          tables.storageMap.get(STORAGE_MAP_KEY),
+          tables.records.get(ENCRYPTED_KEY),
+        ])
         if (mark) throw deviceError('STORAGE_ENCRYPTED')
+        const before = row?.places ?? {}
         const places = change(this.#withNamedTokens(before))
+        const expectsUser = expects(row?.expectsUser === true) || undefined
         isRead = true
-        if (JSON.stringify(places) !== JSON.stringify(before))
-          tables.storageMap.put({ key: STORAGE_MAP_KEY, places })
+        if (JSON.stringify(places) !== JSON.stringify(before) || expectsUser !== row?.expectsUser)
+          tables.storageMap.put({
+            key: STORAGE_MAP_KEY,
+            places,
+            ...(expectsUser && { expectsUser }),
+          })
       })
       this.#namedTokens.clear()
       return undefined

@@ -51,6 +51,8 @@ export type StorageMap = Readonly<Record<string, string>>
 interface StorageMapRow {
   readonly key: typeof STORAGE_MAP_KEY
   readonly places: StorageMap
+  /** Set from a user's first start until a node greets an anonymous visitor. It outlasts an erase. */
+  readonly expectsUser?: true
 }
 
 /** A row without further fields in the first plain database. It says that the device's data is encrypted. */
