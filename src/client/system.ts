@@ -13,8 +13,7 @@ export const system: Platform = {
   timeout(delayMs) {
     // Safari 15 and React Native lack `AbortSignal.timeout`.
     const controller = new AbortController()
-    const timer = setTimeout(() => controller.abort(), delayMs) as { unref?(): void }
-    timer.unref?.()
+    afterInBackground(delayMs, () => controller.abort())
     return controller.signal
   },
   randomHex(digits) {
@@ -32,6 +31,14 @@ export const system: Platform = {
     importer()
       .catch((error: unknown) => importAgain<Awaited<ReturnType<typeof importer>>>(error, name))
       .catch((error: unknown) => Promise.reject(clientError('CLIENT_LOAD_FAILED', String(error)))),
+}
+
+/** Sets a timer that does not keep Node running. Returns a function that cancels it. */
+export function afterInBackground(delayMs: number, callback: () => void): () => void {
+  const timer = setTimeout(callback, delayMs)
+  const handle = timer as { unref?(): void }
+  handle.unref?.()
+  return () => clearTimeout(timer)
 }
 
 /** Fails at once on a platform without secure random numbers, rather than later in a timer. */

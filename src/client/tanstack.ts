@@ -1,5 +1,6 @@
 import { mapWithPlaces } from '../core/list-places.ts'
 import type { Watch } from '../core/watch.ts'
+import { afterInBackground } from './system.ts'
 
 // Follows TanStack DB's contract for sync adapters, and imports nothing of it: the app chooses the version.
 
@@ -81,7 +82,7 @@ export function collectionOptions<R extends Row>(
         watch.close()
         watch = undefined
       }
-      if (!watch) cancelReopen ??= schedule(reopen)
+      if (!watch) cancelReopen ??= afterInBackground(REOPEN_MS, reopen)
       const failure = watch ? watch.failure : openFailure
       const before = shown
       running = watch ?? { ...UNKNOWN, failure }
@@ -107,7 +108,7 @@ export function collectionOptions<R extends Row>(
       }
       watch?.listen(refresh)
       if (watch || openFailure !== before) refresh()
-      else cancelReopen = schedule(reopen)
+      else cancelReopen = afterInBackground(REOPEN_MS, reopen)
     }
 
     watch?.listen(refresh)
@@ -132,14 +133,6 @@ export function collectionOptions<R extends Row>(
     sync: { sync, rowUpdateMode: 'full' },
     utils: { subscribe, snapshot: combined(() => [running ?? UNKNOWN]) },
   }
-}
-
-/** A program that has closed its client must be able to end, so this timer does not keep Node running. */
-function schedule(reopen: () => void): () => void {
-  const timer = setTimeout(reopen, REOPEN_MS)
-  const handle = timer as { unref?(): void }
-  handle.unref?.()
-  return () => clearTimeout(timer)
 }
 
 /** Returns undefined while the app has no open client. */

@@ -44,7 +44,7 @@ export async function moveGuest(
   { anonymousUser, newUser }: GuestSignIn,
   paths: readonly string[],
 ): Promise<void> {
-  if (!Array.isArray(paths))
+  if (typeof paths !== 'object')
     throw skerryError('PATH_INVALID', String(paths), `pass a list, such as ['users/${SUB}']`)
   paths.forEach(assertMovable)
   const guest = anonymousUser.user.id
