@@ -53,11 +53,11 @@ export const GUARDS = {
   },
   permissions: {
     files: [
-      'src/server/tokens/{permissions,conditional}.ts',
+      'src/server/tokens/{permissions,conditional,pitfalls}.ts',
       'src/server/access/{access,readable,redaction,policy}.ts',
     ],
     tests: [
-      'test/server/tokens/{permissions,conditions,operators,withdrawn,expiry,file}.test.ts',
+      'test/server/tokens/{permissions,conditions,pitfalls,operators,withdrawn,expiry,file}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/state/write-guard.test.ts',

@@ -27,23 +27,6 @@ async function created(options: ServerOptions) {
 }
 
 const readAll = { verbs: ['read'], paths: ['visits/*'] }
-const readOwn = { ...readAll, where: { carer: '{sub}' } }
-
-test.for<[string, number, object]>([
-  ['in its role', 1, { roles: { carer: [readOwn, { verbs: ['read'] }] } }],
-  [
-    'in its token',
-    1,
-    { tokens: [{ name: 'a', token: 't'.repeat(32), rights: [readOwn, readAll] }] },
-  ],
-  ['for everybody', 1, { roles: { carer: [readOwn] }, anonymous: [readAll] }],
-  ['in another role', 0, { roles: { carer: [readOwn], manager: [readAll] } }],
-  ['of another verb', 0, { roles: { carer: [{ ...readOwn, verbs: ['write'] }, readAll] } }],
-])('a condition beside a plain permission %s warns %i times', async ([, times, file]) => {
-  const { count } = await created({ tokenFile: fileWith(JSON.stringify(file)) })
-  expect(count('does not limit')).toBe(times)
-})
-
 test('the id of a removed user with a new password causes one warning, also after a stop', async () => {
   const [ada, sam] = await Promise.all([account('ada'), account('sam')])
   const [newAda, newSam] = await Promise.all([account('ada'), account('sam')])

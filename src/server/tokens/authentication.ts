@@ -20,7 +20,7 @@ import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
-import { pitfallsOf } from './pitfalls.ts'
+import { assertLimitsHold, listTeamWarnings } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
 import { idOf, type TokenFile, type UserRecord } from './schema.ts'
 import { TokenFileCache } from './file-cache.ts'
@@ -292,6 +292,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       try {
         text = readSecretFile(tokenFile, this.logger)
         const file = this.fileCache.parse(text)
+        assertLimitsHold(file)
         this.#accounts?.check(file)
         this.#checkFile?.(file)
         this.#admitListed(file)
@@ -303,7 +304,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.logger)
-      for (const warning of pitfallsOf(this.#validFile))
+      for (const warning of listTeamWarnings(this.#validFile))
         warnOperator(this.#options.logger, {}, warning)
       if (jwt === undefined && this.#validFile.claims?.length)
         warnOperator(this.#options.logger, {}, "'claims' has no effect at a node without --jwks")

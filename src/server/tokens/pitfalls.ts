@@ -1,64 +1,89 @@
 import { EVERYTHING } from '../../core/path.ts'
-import { VERBS } from '../access/access.ts'
+import { type Verb, VERBS } from '../access/access.ts'
 import { isConditional } from './conditional.ts'
 import { Holder, type Permission } from './permissions.ts'
 import type { TokenFile } from './schema.ts'
 import { isTeamRole, SAMPLE_TEAM, TEAM, withTeam } from './teams.ts'
 
-/** Lists warnings about a valid token file that allows more than its author probably means. */
-export function pitfallsOf(file: TokenFile): string[] {
-  const { roles = {}, tokens = [], anonymous = [] } = file
-  // Roles are checked one by one, since a second role is the usual way to widen the first.
-  const lists = [
-    ...Object.entries(roles).map(
-      ([name, permissions]) => [`the role '${name}'`, withTeam(permissions, SAMPLE_TEAM)] as const,
-    ),
-    ...tokens.map(({ name, rights = [] }) => [`the token '${name}'`, rights] as const),
-    ["'anonymous'", anonymous] as const,
-  ]
-  const warnings = lists.flatMap(([owner, permissions]) =>
-    verbsWithVoidConditions(permissions, anonymous).map(
-      (verb) =>
-        `'where' or 'fields' of ${owner} does not limit '${verb}', since a plain permission of its own or of 'anonymous' covers the same paths`,
-    ),
+// Finds the places where a well-formed token file allows more than its author probably means.
+
+const SAMPLE_USER = 'any-user'
+
+/** A verb and a path for which a limit has no effect. */
+type Cancelled = readonly [verb: Verb, path: string]
+
+/**
+ * Refuses a `where`, `fields` or `{team}` that a wider permission cancels. Roles are checked one by one, since a second
+ * role is the usual way to widen the first.
+ */
+export function assertLimitsHold({ roles = {}, tokens = [], anonymous = [] }: TokenFile): void {
+  const check = (owner: string, permissions: readonly Permission[]) =>
+    refuse(`'where' or 'fields' of ${owner}`, findVoidCondition(permissions, anonymous))
+  check("'anonymous'", anonymous)
+  for (const { name, rights = [] } of tokens) check(`the token '${name}'`, rights)
+  for (const [name, role] of Object.entries(roles)) {
+    check(`the role '${name}'`, withTeam(role, SAMPLE_TEAM))
+    refuse(`${TEAM} of the role '${name}'`, findVoidTeam(role, anonymous))
+  }
+}
+
+function refuse(limit: string, cancelled: Cancelled | undefined): void {
+  if (cancelled === undefined) return
+  const [verb, sample] = cancelled
+  const path = sample.replaceAll(SAMPLE_TEAM, TEAM).replaceAll(SAMPLE_USER, '{sub}')
+  throw new Error(
+    `${limit} does not limit '${verb}' on '${path}', since a wider permission of its own or of 'anonymous' allows that; remove '${verb}' on that path from the wider permission, or from the limited one if it is meant for all`,
   )
-  for (const [name, permissions] of Object.entries(roles))
-    warnings.push(...teamPitfalls(permissions, anonymous).map((why) => `the role '${name}' ${why}`))
-  return warnings
 }
 
-function holderOf(permissions: readonly Permission[]): Holder {
-  return new Holder('', permissions, { subject: 'any-user' })
+/** Lists warnings of team roles whose teams share their names with top-level paths. */
+export function listTeamWarnings({ roles = {} }: TokenFile): string[] {
+  return Object.entries(roles)
+    .filter(([, role]) => role.some(({ paths }) => paths?.some((path) => path.startsWith(TEAM))))
+    .map(
+      ([name]) =>
+        `the role '${name}' opens any top-level path to a team of that name; begin with teams/${TEAM}`,
+    )
 }
 
-/** Lists the ways in which the paths of a team role reach beyond its team. */
-function teamPitfalls(role: readonly Permission[], anonymous: readonly Permission[]): string[] {
-  if (!isTeamRole(role)) return []
-  const member = holderOf(withTeam(role, SAMPLE_TEAM))
-  const outsider = holderOf([...withTeam(role, 'other'), ...anonymous])
-  const pitfalls = VERBS.filter((verb) =>
-    member.paths(verb).some((path) => path.includes(SAMPLE_TEAM) && outsider.may(verb, path)),
-  ).map(
-    (verb) =>
-      `does not limit '${verb}' to its team, since another permission of its own or of 'anonymous' covers all teams`,
-  )
-  if (role.some(({ paths }) => paths?.some((path) => path.startsWith(TEAM))))
-    pitfalls.push(`opens any top-level path to a team of that name; begin with teams/${TEAM}`)
-  return pitfalls
+function createHolder(permissions: readonly Permission[]): Holder {
+  return new Holder('', permissions, { subject: SAMPLE_USER })
 }
 
-/** Lists the verbs of each conditional permission that adds nothing to the plain ones. */
-function verbsWithVoidConditions(
+/** Finds a path of a team that the members of other teams may use too. */
+function findVoidTeam(
+  role: readonly Permission[],
+  anonymous: readonly Permission[],
+): Cancelled | undefined {
+  if (!isTeamRole(role)) return undefined
+  const member = createHolder(withTeam(role, SAMPLE_TEAM))
+  const outsider = createHolder([...withTeam(role, 'other'), ...anonymous])
+  for (const verb of VERBS) {
+    const path = member
+      .paths(verb)
+      .find((each) => each.includes(SAMPLE_TEAM) && outsider.may(verb, each))
+    if (path !== undefined) return [verb, path]
+  }
+  return undefined
+}
+
+/** Finds a path of a conditional permission that the plain ones allow anyway. */
+function findVoidCondition(
   permissions: readonly Permission[],
   anonymous: readonly Permission[],
-): string[] {
-  return permissions.filter(isConditional).flatMap((permission) => {
-    const [limited, whole] = [holderOf([permission]), holderOf([...permissions, ...anonymous])]
-    return VERBS.filter((verb) => {
+): Cancelled | undefined {
+  const conditional = permissions.filter(isConditional)
+  if (conditional.length === 0) return undefined
+  const whole = createHolder([...permissions, ...anonymous])
+  for (const permission of conditional) {
+    const limited = createHolder([permission])
+    for (const verb of VERBS) {
       // `fields` never limits reads.
-      if (verb === 'read' && permission.where === undefined) return false
+      if (verb === 'read' && permission.where === undefined) continue
       const paths = limited.conditions(verb, EVERYTHING).flatMap((one) => one.paths)
-      return paths.some((path) => whole.may(verb, path))
-    })
-  })
+      const path = paths.find((each) => whole.may(verb, each))
+      if (path !== undefined) return [verb, path]
+    }
+  }
+  return undefined
 }

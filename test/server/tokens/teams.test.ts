@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Holder } from '../../../src/server/tokens/permissions.ts'
-import { pitfallsOf } from '../../../src/server/tokens/pitfalls.ts'
+import { listTeamWarnings } from '../../../src/server/tokens/pitfalls.ts'
 import { roleOf, type Roles, teamFault } from '../../../src/server/tokens/teams.ts'
 import { checkTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { Tokens } from '../../../src/server/tokens/tokens.ts'
@@ -100,12 +100,8 @@ test('a token is withdrawn if only the name of its role changes', () => {
   expect(first.principalOf(token)!.isWithdrawn!()).toBe(true)
 })
 
-test('a team role that reaches beyond its team causes a warning', () => {
-  const wide = [read('teams/{team}/**'), read('teams/**')]
-  const rows = [where({ team: '{team}' }), read('tasks/*')]
-  expect(pitfallsOf({ roles: { ...roles, wide, rows } })).toEqual([
-    expect.stringContaining("'rows' does not limit 'read'"),
+test('a team role whose paths begin with the team causes a warning', () => {
+  expect(listTeamWarnings({ roles })).toEqual([
     expect.stringContaining("'tenant' opens any top-level path"),
-    expect.stringContaining("'wide' does not limit 'read' to its team"),
   ])
 })
