@@ -13,7 +13,10 @@ test.each([false, new Error('no')])('a filter that returns %s refuses', async (a
 
 test('a write filter passes a boolean on, but turns no other data into one', async () => {
   const { values } = await scene({
-    filters: { flag: { write: (_, data: unknown) => data }, count: { write: (_, data) => data > 0 } },
+    filters: {
+      flag: { write: (_, data: unknown) => data },
+      count: { write: (_, data) => data > 0 },
+    },
   })
   await values.set('flag', false)
   expect((await values.get('flag'))!.data).toBe(false)

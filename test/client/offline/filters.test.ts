@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { defineAction, runAction } from '../../../src/client.ts'
 import type { Filters, ServerOptions } from '../../../src/index.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
+import { tablet } from './tablet.ts'
 
 const REFUSED = { code: 'SKERRY_FILTER_REFUSED', status: 400 }
 
@@ -60,4 +63,45 @@ test('a static node refuses a delivery to a path that no filter opens', async ()
   await expect(client.delete('shut/*')).rejects.toMatchObject(closed)
   expect((await client.set('open/a', 1)).outcome).toBe('written')
   expect((await server.store.list('**')).entries.map(({ path }) => path)).toEqual(['open/a'])
+})
+
+test('a late batch whose merge breaks a schema stays on its device, until the entry fits it', async () => {
+  const schema = z.object({ from: z.int(), to: z.int() }).refine(({ from, to }) => from <= to)
+  const server = await runningNode({ filters: { 'bookings/*': { schema } } })
+  await server.state.set('bookings/1', { from: 1, to: 9 })
+  const device = tablet({ keep: ['bookings/*'] })
+  await device.visit(server)
+  const offline = await device.start()
+  await offline.batch([
+    { op: 'set', path: 'bookings/2', data: { from: 1, to: 2 } },
+    { op: 'patch', path: 'bookings/1', data: { from: 7, to: 12 } },
+  ])
+  const { created } = (await offline.get('bookings/2'))!
+  await expect.poll(() => server.store.nextStamp() > created + 1000n).toBe(true)
+  await server.state.patch('bookings/1', { to: 3 })
+
+  const { sync } = await device.visit(server)
+  await expect
+    .poll(() => sync.state.refused)
+    .toMatchObject([{ error: { code: 'SKERRY_SCHEMA_VIOLATED' } }])
+  expect(await server.state.list('bookings/*')).toMatchObject([{ data: { from: 1, to: 3 } }])
+  await server.state.patch('bookings/1', { to: 8 })
+  await sync.retry()
+  await expect.poll(() => server.state.keys('bookings/*')).toHaveLength(2)
+  expect((await server.state.get('bookings/1'))!.data).toEqual({ from: 7, to: 8 })
+})
+
+test("an action gets its schema's output once, on the device and on the node", async () => {
+  const tip = defineAction()({
+    schema: z.object({ euros: z.string().transform((text) => Number(text) * 100) }),
+    run: (_read, { euros }) => [{ op: 'set', path: 'tips/1', data: { cents: euros } }],
+  })
+  const server = await runningNode({ actions: { 'tip/*': tip } })
+  const device = tablet({ keep: ['tips/*'] })
+  await device.visit(server)
+  const offline = await device.start()
+  await runAction(offline, 'tip/*', tip, { euros: '2' })
+  expect((await offline.get('tips/1'))!.data).toEqual({ cents: 200 })
+  await device.visit(server)
+  await expect.poll(async () => (await server.state.get('tips/1'))?.data).toEqual({ cents: 200 })
 })
