@@ -63,6 +63,10 @@ export const GUARDS = {
       'test/state/write-guard.test.ts',
     ],
   },
+  filters: {
+    files: ['src/state/rules/{answers,output}.ts', 'src/state/writes/hidden-values.ts'],
+    tests: ['test/state/{filter-answers,schema-output,hidden-values}.test.ts'],
+  },
   authentication: {
     files: [
       'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache,token-file}.ts',

@@ -131,6 +131,9 @@ test('a field that a read filter hides is protected, but only an admin gets its 
     ).toMatch(/may overwrite the field "price".*NOT_CONFIRMED/s)
   const harmless = command('[{"id":2,"price":5,"note":"new"}]', '--update', ...admin)
   expect((await runAnswering('no', harmless)).code).toBe(0)
+  expect((await runAnswering('yes', command('[{"id":2,"name":"Cup"}]', ...clerk))).code).toBe(0)
+  const stored = await state.text.parts.store.read('articles/2')
+  expect(JSON.parse(stored!.data!)).toMatchObject({ name: 'Cup', price: 5 })
 })
 
 test('among constant sales, an edit before any attempt stops an update', async () => {
