@@ -296,3 +296,8 @@ describe('tabs', () => {
     expect([channels.size, env.timers]).toEqual([0, 0])
   })
 })
+
+test("once a node has greeted a visitor, a start without a token no longer opens a cookie's user", () => {
+  const places = selectByPrincipal({ hada: 'A', t0: 'A' }, { base: 'A', key: 't0' }, '')
+  expect(places).toEqual({ hada: 'A', t0: 'A 2', h: 'A 2', last: 'A 2' })
+})

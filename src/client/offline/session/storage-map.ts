@@ -118,8 +118,9 @@ export function selectByPrincipal(
 ): StorageMap {
   const temporary = temporaryOf(storageMap, key)
   const own = storageMap[`h${holder}`] ?? temporary ?? unused(storageMap, base)
-  // A node may treat an expired token as anonymous; keep it mapped to its principal.
-  const keepsKey = key[0] === 'h' || (holder === '' && key in storageMap && !temporary)
+  // A node may treat an expired token as anonymous; keep it mapped to its principal. The user of a cookie has gone.
+  const isExpired = holder === '' && key !== NO_TOKEN && key in storageMap && !temporary
+  const keepsKey = key[0] === 'h' || isExpired
   return pruned({
     ...storageMap,
     ...(!keepsKey && { [key]: own }),
