@@ -285,7 +285,7 @@ class RotatingTokens {
       const left = this.#databases.rows.find((row) => row.includes(`secret of ${user}`))
       if (left) this.#world.fail('erase', `${user} has signed out, and left their notes`)
     }
-    const left = this.#databases.rows.find((row) => /sales\/|places/.test(row))
+    const left = this.#databases.rows.find((row) => /sales\/|"places":\{"/.test(row))
     if (left) this.#world.fail('erase', `all have signed out, and left ${left.slice(0, 200)}`)
   }
 

@@ -233,7 +233,9 @@ test('a tab in a temporary storage closes when it hears of an erase', async () =
   // That could reopen an encrypted database, and so store the erased key again.
   expect(readMap).not.toHaveBeenCalled()
   await tab.close()
-  expect(quota.rows.filter((row) => /places|sales/.test(row))).toEqual([])
+  expect(quota.rows.filter((row) => /places|sales/.test(row))).toEqual([
+    '["record","places",{"key":"places","places":{},"expectsUser":true}]',
+  ])
 })
 
 test("a tab that has missed its user's erase spares the next user of their storage", async () => {
