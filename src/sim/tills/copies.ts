@@ -10,6 +10,7 @@ import { Journal } from './journal.ts'
 import { TabNetwork } from './network.ts'
 import { STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
+import { retryHeld } from './till.ts'
 import { CASHIERS, tokenOf } from './users.ts'
 
 const STEPS = 80
@@ -93,6 +94,8 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
 
   shop.forbidden = undefined
   for (const phone of phones) phone.restart()
+  await world.runUntil(() => phones.every(({ client }) => client.sync.state.ready), DELIVERY_MS)
+  for (const { client } of phones) void retryHeld(client, 'sales/*')
   const isDelivered = ({ client }: Phone): boolean => {
     const { online, pending, refused, files } = client.sync.state
     return online && pending + refused.length + files.unsent === 0

@@ -82,7 +82,8 @@ export class Journal {
       write.answer = 'accepted'
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      write.answer = 'failed'
+      // A till retries its held sales.
+      write.answer = error.held ? 'accepted' : 'failed'
       if (error.code === 'SKERRY_USER_CHANGED' && token === tokenNow())
         this.#world.fail('sales', `${path} fails for a change of user, though its token stays`)
     }

@@ -1,14 +1,10 @@
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
-import {
-  type Engine,
-  MemoryEngine,
-  type TableName,
-  TABLES,
-} from '../../../src/client/offline/storage/engine.ts'
+import { type Engine, type TableName, TABLES } from '../../../src/client/offline/storage/engine.ts'
 import type { CopyRow, OutboxRow } from '../../../src/client/offline/storage/schema.ts'
 import { runningNode } from '../../server/running.ts'
+import { LastingEngine } from './lasting.ts'
 import { NOWHERE } from './tablet.ts'
 
 export const ARTICLES = 600
@@ -30,12 +26,12 @@ export async function stockedNode(options = {}) {
 
 /** A browser whose tabs, of any release, share one storage. */
 export function browserOn(
-  engine: Engine = Object.assign(new MemoryEngine(), { lasts: true }),
+  engine: Engine = new LastingEngine(),
   options: current.ClientOptions = {},
 ) {
   const offline = String(options.offline ?? crypto.randomUUID())
   const open = (url = NOWHERE, build = current, own = engine) => {
-    const storage = async (name: string) => (name.endsWith(offline) ? own : new MemoryEngine())
+    const storage = async (name: string) => (name.endsWith(offline) ? own : new LastingEngine())
     const tab = build.connect(url, { WebSocket, offline, storage, keep: [KEPT], ...options })
     onTestFinished(async () => void (await tab.close()))
     return tab

@@ -216,8 +216,10 @@ test('a device that changes nodes has what each one allows, and loses no report'
 test('a report that a lagging node refused is retried on the same connection', async () => {
   const { node, state } = await office()
   await state.set('visits/1', { carer: 'bob' })
-  const client = await tablet({ token }).visit(node)
-  await expect(client.patch('visits/1', { report: 'ok' })).rejects.toMatchObject({ status: 403 })
+  const device = tablet({ token })
+  await (await device.start()).patch('visits/1', { report: 'ok' })
+  const { sync } = await device.visit(node)
+  await expect.poll(() => sync.state.refused).toMatchObject([{ error: { status: 403 } }])
   await state.patch('visits/1', { carer: 'ada' })
   await expect
     .poll(async () => (await state.get('visits/1'))?.data, { timeout: 20_000 })

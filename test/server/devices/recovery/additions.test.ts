@@ -15,5 +15,7 @@ test('an addition that waits for a recovery says so, and a drop ends its wait', 
   }
   await expect.poll(() => client.sync.state.refused).toMatchObject([{ error }, { error }])
   await node.recover('--drop')
-  expect((await device.visit(node)).sync.state).toMatchObject({ pending: 0, refused: [] })
+  const { sync } = await device.visit(node)
+  // Only the call that has failed still needs its user.
+  expect(sync.state).toMatchObject({ pending: 0, refused: [{ held: true }] })
 })
