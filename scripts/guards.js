@@ -186,9 +186,13 @@ export const GUARDS = {
   outbox: {
     files: ['src/client/offline/outbox/*.ts'],
     tests: [
-      'test/client/offline/{outbox,outbox-guards,delivery,refused,folding,clock,storage,takeover}.test.ts',
+      'test/client/offline/{outbox,outbox-guards,delivery,refused,held,folding,clock,storage,takeover}.test.ts',
       'test/client/yjs/unloading.test.ts',
     ],
+  },
+  'replaced-files': {
+    files: ['src/client/offline/files/removals.ts'],
+    tests: ['test/client/offline/replaced-files.test.ts'],
   },
   sessions: {
     files: [
