@@ -12,7 +12,7 @@ import { isWaiting, Journal } from './journal.ts'
 import { TabNetwork } from './network.ts'
 import { STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
-import { unlessRefused } from './till.ts'
+import { retryHeld, unlessRefused } from './till.ts'
 import { CASHIERS, notesOf, opaqueToken, userOf } from './users.ts'
 
 const STEPS = 80
@@ -292,6 +292,8 @@ class RotatingTokens {
   async #deliver(token: string): Promise<Tab> {
     const tab = this.#open(0, token)
     const { sync } = tab.client
+    await this.#finish(tab, sync.caughtUp())
+    await this.#finish(tab, retryHeld(tab.client, 'sales/*'))
     await this.#finish(tab, sync.caughtUp())
     const isDamaged = () => sync.state.files.error?.code === 'SKERRY_FILE_DAMAGED'
     while (

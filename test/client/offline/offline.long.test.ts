@@ -180,7 +180,7 @@ test('stored entries can be read and written while the device waits for its toke
   expect((await client.get('a'))?.data).toBe(1)
 })
 
-test('where the browser refuses IndexedDB, reads and writes go on in memory, online and offline', async () => {
+test('where the browser refuses IndexedDB, reads go on in memory, and writes need a connection', async () => {
   const open = (): never => {
     throw new DOMException('not in a private window', 'SecurityError')
   }
@@ -191,10 +191,10 @@ test('where the browser refuses IndexedDB, reads and writes go on in memory, onl
   expect((await client.set('a', 1)).outcome).toBe('written')
   expect((await client.get('a'))?.data).toBe(1)
   await cutOff(here)
-  expect((await client.set('a', 2)).outcome).toBe('pending')
-  expect((await client.get('a'))?.data).toBe(2)
+  await expect(client.set('a', 2)).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect((await client.get('a'))?.data).toBe(1)
   await delivered(here)
-  expect((await server.state.text.get('a'))?.data).toBe('2')
+  expect((await server.state.text.get('a'))?.data).toBe('1')
 })
 
 test('a storage failure remains lastError after the client connects, and the sync state is not ready', async () => {
