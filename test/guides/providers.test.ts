@@ -10,6 +10,7 @@ import { tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
 import { blocks } from './blocks.ts'
 
+const PAGE = 'docs/guides/teams.md'
 const TOKEN = 'ada-0123456789abcdef'
 
 type Situation = 'signed in' | 'offline' | 'signed out'
@@ -50,7 +51,7 @@ const PROVIDERS: Record<string, (situation: Situation) => unknown> = {
 }
 
 async function importRecipe() {
-  const { code } = blocks.find(({ file }) => file === 'token.js')!
+  const { code } = blocks.find(({ page, file }) => page === PAGE && file === 'token.js')!
   const file = join(scratchDir(), 'token.mjs')
   writeFileSync(file, code.replace(/^import .*/, "const SAME_USER = Symbol.for('skerry.sameUser')"))
   return (await import(pathToFileURL(file).href)) as Record<string, (given: unknown) => unknown>
