@@ -1,7 +1,13 @@
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
+import { refuseTilde } from '../server/options/kinds.ts'
 
 /** Wraps a file system error in SKERRY_FILE_FAILED; a SkerryError passes unchanged. */
 export function fileFailure(file: string, error: unknown): SkerryError {
   if (error instanceof SkerryError) return error
   return skerryErrorFrom(error, 'FILE_FAILED', file, messageOf(error))
+}
+
+/** Returns the parser of an argument that names a file or directory to create. */
+export function pathToCreate(name: string): (path: string) => string {
+  return (path) => refuseTilde(name, path)
 }

@@ -10,7 +10,7 @@ import { writeInSteps } from '../../runtime/large-file.ts'
 import { skerryError } from '../../core/errors.ts'
 import { END_HEADER } from '../../core/headers.ts'
 import { cutOff } from '../answer.ts'
-import { fileFailure } from '../file.ts'
+import { fileFailure, pathToCreate } from '../file.ts'
 import { count, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -32,6 +32,7 @@ export function addExport(program: Command): void {
     .argument(
       '<file>',
       'NDJSON, or a table without times if named .csv or .tsv; .gz compresses; - for stdout',
+      pathToCreate('file'),
     )
     .option('--key <path...>', 'only what these paths or globs cover')
     .option('--times', 'add the column $updated to a table, so that import --update knows its age')
@@ -48,6 +49,7 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   if (source.damaged > 0) {
     const missing = count(source.damaged, 'entry is', 'entries are')
     writeErr(`${missing} damaged on the node's disk and missing\n`)
+    process.exitCode = 1
   }
 }
 

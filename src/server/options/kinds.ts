@@ -100,10 +100,14 @@ const anyDirectory = text('<dir>', 'the path of a directory')
 const TILDE =
   "only a shell expands '~'; write the path in full, or begin it with ./~ for a directory of that name"
 
+/** @throws SKERRY_OPTION_INVALID if no shell has expanded a leading `~`, which would create a directory of that name */
+export function refuseTilde(name: string, path: string): string {
+  return path.startsWith('~') ? invalid(name, path, TILDE) : path
+}
+
 export const directory: typeof anyDirectory = {
   ...anyDirectory,
-  read: (name, given) =>
-    anyDirectory.read(name, given).startsWith('~') ? invalid(name, given, TILDE) : given,
+  read: (name, given) => refuseTilde(name, anyDirectory.read(name, given)),
 }
 
 /** The option type for a path, a glob or `**`. A bad value throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */

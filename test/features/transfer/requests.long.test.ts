@@ -199,7 +199,8 @@ test('an export is private, and counts the entries of each key by themselves', a
   const file = fileOf('all.part', 'left').replace('.part', '')
   const answer = (total: number) =>
     [200, '{}\n', { 'x-skerry-total': total, 'x-skerry-damaged': 1 }] as const
-  const { stderr } = await ran(`export ${file} --key a b`, answer(1))
+  const { code, stderr } = await ran(`export ${file} --key a b`, answer(1))
+  expect(code).toBe(1)
   expect(stderr).toBe("2 entries exported\n2 entries are damaged on the node's disk and missing\n")
   expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['{}\n{}\n', 0o600])
   expect((await ran('export - --key a b', answer(1), answer(2))).stderr).toContain('1 of 2 entries')
