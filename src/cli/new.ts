@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { skerryError } from '../core/errors.ts'
 import { isDesktopFile } from '../runtime/empty-folder.ts'
-import { fileFailure } from './file.ts'
+import { fileFailure, pathToCreate } from './file.ts'
 import { writeOut } from './output.ts'
 
 export function addNew(program: Command): void {
@@ -16,7 +16,7 @@ export function addNew(program: Command): void {
     .addArgument(
       new Argument('<starter>', 'the kind of project').choices(['board', 'chat', 'till']),
     )
-    .argument('<dir>', 'a new or empty folder')
+    .argument('<dir>', 'a new or empty folder', pathToCreate('dir'))
     .action(async (starter: string, dir: string) => {
       await create(starter, dir).catch((error: unknown) => {
         throw fileFailure(dir, error)

@@ -6,7 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 import type { Permission } from '../../server/tokens/permissions.ts'
-import { fileFailure } from '../file.ts'
+import { fileFailure, pathToCreate } from '../file.ts'
 import {
   assertThere,
   collect,
@@ -41,7 +41,11 @@ export function addEnroll(program: Command): void {
   )
     .argument('<id>', 'its node id, such as shop-7; {node} in a pattern stands for it')
     .requiredOption('--leader <url>', 'the address at which it reaches the node of this token file')
-    .requiredOption('--out <dir>', `where to write ${CONFIG_FILE} and ${TOKEN_FILE}`)
+    .requiredOption(
+      '--out <dir>',
+      `where to write ${CONFIG_FILE} and ${TOKEN_FILE}`,
+      pathToCreate('--out'),
+    )
     .option('--pull-key <path>', 'a path or glob that it only receives; again for more', collect)
     .option('--push-key <path>', 'one that it only sends', collect)
     .option('--key <path>', 'one that goes both ways', collect)

@@ -4,7 +4,7 @@ import type { IntervalStatus, RepairReport } from '../../events.ts'
 import { skerryError } from '../../core/errors.ts'
 import { exportLines } from '../../events/reading/export.ts'
 import { EventProgress } from '../event-progress.ts'
-import { fileFailure } from '../file.ts'
+import { fileFailure, pathToCreate } from '../file.ts'
 import { count, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { follow, linesOf, liveLines } from '../cluster/lines.ts'
@@ -53,7 +53,11 @@ export function addEvents(program: Command): void {
     .action(tail)
   add('intervals', "list the intervals of the node's log").action(intervals)
   addReading(
-    addRange('export <file>', 'write events to a file in key order; gzipped if it ends in .gz'),
+    addRange('export', 'write events to a file in key order; gzipped if it ends in .gz').argument(
+      '<file>',
+      'where to',
+      pathToCreate('file'),
+    ),
   ).action(exportTo)
   addRange('repair', 'copy what is missing somewhere, and say what was found')
     .option('--full', 'compare every event, also where the digests are unchanged')

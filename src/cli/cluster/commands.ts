@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   type Changed,
   type ClusterControl,
@@ -80,7 +80,11 @@ export function addCluster(program: Command): void {
   group
     .command('copy-registry <url>')
     .description('copy the registry of a stopped node to postgres://… or redis://…')
-    .requiredOption('--data <dir>', 'data directory of the node that hosts the registry')
+    .addOption(
+      new Option('--data <dir>', 'data directory of the node that hosts the registry')
+        .env('SKERRY_DATA')
+        .makeOptionMandatory(),
+    )
     .requiredOption('--name <name>', 'name of the cluster: my-cluster, unless you have set one')
     .option('--prefix <prefix>', 'the option prefix of the cluster, by default skerry')
     .option('--json', 'print JSON')

@@ -5,7 +5,7 @@ import { createReadStream, existsSync } from 'node:fs'
 import { mkdtemp, open, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileFailure } from '../file.ts'
+import { fileFailure, pathToCreate } from '../file.ts'
 import { printData } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { skerryError } from '../../core/errors.ts'
@@ -54,7 +54,7 @@ export function addFile(program: Command): void {
   addRemoteFlags(group.command('get'))
     .description('save the file of an entry; run it again to resume')
     .argument('<path>', 'the entry that refers to it', plainPath)
-    .argument('<file>', 'where to; - for stdout')
+    .argument('<file>', 'where to; - for stdout', pathToCreate('file'))
     .option('--hash <hash>', 'the $file of the reference; by default the first in the entry')
     .action((path: string, file: string, flags: Flags) =>
       (file === '-' ? printFile(path, flags) : get(path, file, flags)).catch(failing(file)),

@@ -12,7 +12,7 @@ import {
   retryDelayMs,
 } from '../../core/follow.ts'
 import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
-import { fileFailure } from '../file.ts'
+import { fileFailure, pathToCreate } from '../file.ts'
 import { printData, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
@@ -31,7 +31,11 @@ export function addFollow(program: Command): void {
   addRemoteFlags(program.command('follow'))
     .description('print the change feed of a path or glob as JSON Lines, from a cursor')
     .argument('<glob>', "such as 'sales/*', or '**' for everything", plainPath)
-    .option('--cursor-file <file>', 'resume from the cursor in this file, and keep it up to date')
+    .option(
+      '--cursor-file <file>',
+      'resume from the cursor in this file, and keep it up to date',
+      pathToCreate('--cursor-file'),
+    )
     .option('--after <cursor>', "where to begin without a saved cursor; 'now' skips what is there")
     .option('--once', 'end when all changes are printed, instead of waiting for more')
     .action(follow)
