@@ -224,13 +224,16 @@ const ANYBODY: Principal = Object.freeze({
   may: () => false,
 })
 
-type Grants = Readonly<Record<Verb, readonly string[]>>
+/** The verbs that clients are told of. No call of theirs depends on `history`. */
+const TOLD_VERBS = VERBS.filter((verb) => verb !== 'history')
+
+type Grants = Readonly<Record<(typeof TOLD_VERBS)[number], readonly string[]>>
 
 /** Lists, for each kind of permission, the paths and globs on which the caller has it. */
 export function grantedTo(principal: Principal): Grants {
   const pathsFor = (verb: Verb): readonly string[] =>
     principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])
-  return Object.fromEntries(VERBS.map((verb) => [verb, pathsFor(verb)])) as Grants
+  return Object.fromEntries(TOLD_VERBS.map((verb) => [verb, pathsFor(verb)])) as Grants
 }
 
 declare module 'fastify' {

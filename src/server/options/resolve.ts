@@ -15,7 +15,6 @@ import {
   type Table,
 } from './option.ts'
 import type { coreOptions } from './table.ts'
-import { assertNotExposed, assertProtectionsApply, assertRetentionStaysHere } from './unsafe.ts'
 
 /** The definitions of all node options, by name. Features add their options to this interface. */
 export interface OptionTable extends Readonly<typeof coreOptions> {}
@@ -85,16 +84,13 @@ function withoutEmptyLeader(options: ServerConfig): ServerConfig {
 
 /**
  * Validates the options against each other, and derives combined ones.
- * @throws SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE
+ * @throws SKERRY_OPTION_INVALID
  */
 export function combineOptions(options: AllOptions): ResolvedOptions {
   const { tls, tlsClientCa: ca } = options
   const host = withoutBrackets(options.host)
-  assertNotExposed(options, host)
-  assertProtectionsApply(options)
   const [leader, ...otherLeaders] = options.leader ?? []
   const allKeys = resolveKeys(options.keys, leader)
-  assertRetentionStaysHere(options.filters, allKeys)
   return Object.freeze({
     ...options,
     host,

@@ -1,20 +1,25 @@
-// Refuses options that are each valid, but together expose or delete data.
-
 import { skerryError } from '../../core/errors.ts'
 import { intersect } from '../../core/path.ts'
 import { isLocalHost, isLoopback } from '../access/host.ts'
-import type { ResolvedKey } from './keys.ts'
-import type { AllOptions } from './resolve.ts'
+import type { ResolvedOptions } from './resolve.ts'
+
+/**
+ * Refuses options that are each valid, but together expose or delete data.
+ * @throws SKERRY_HOST_INSECURE, SKERRY_OPTION_INVALID
+ */
+export function assertSafe(options: ResolvedOptions): void {
+  assertNotExposed(options)
+  assertProtectionsApply(options)
+  assertRetentionStaysHere(options)
+}
 
 /** True if every caller may do everything, and the operator has not said that this is meant for other machines. */
-export function isForThisMachine(
-  options: Pick<AllOptions, 'authenticates' | 'insecure' | 'static'>,
-): boolean {
+export function isForThisMachine(options: ResolvedOptions): boolean {
   return !options.authenticates && !options.insecure && !options.static
 }
 
-/** @throws SKERRY_HOST_INSECURE if others could reach a node without authentication */
-export function assertNotExposed(options: AllOptions, host: string): void {
+function assertNotExposed(options: ResolvedOptions): void {
+  const { host } = options
   if (!options.insecure && !options.authenticates && !isLoopback(host))
     throw skerryError('HOST_INSECURE', 'listening on', host)
   if (!isForThisMachine(options)) return
@@ -24,8 +29,7 @@ export function assertNotExposed(options: AllOptions, host: string): void {
     throw skerryError('HOST_INSECURE', 'allowing the origin', '*')
 }
 
-/** @throws SKERRY_OPTION_INVALID for a protection that would have no effect */
-export function assertProtectionsApply(options: AllOptions): void {
+function assertProtectionsApply(options: ResolvedOptions): void {
   const [readOnly] = options.openRead
   if (readOnly !== undefined && !options.static) {
     const why = "without 'static' (--static), anybody may still write there; set that too"
@@ -37,12 +41,8 @@ export function assertProtectionsApply(options: AllOptions): void {
   }
 }
 
-/** @throws SKERRY_OPTION_INVALID if a follower's retention would delete entries at its leader */
-export function assertRetentionStaysHere(
-  filters: AllOptions['filters'],
-  keys: readonly ResolvedKey[],
-): void {
-  const sent = keys.filter(({ leader, direction }) => leader && direction !== 'pull')
+function assertRetentionStaysHere({ filters, allKeys }: ResolvedOptions): void {
+  const sent = allKeys.filter(({ leader, direction }) => leader && direction !== 'pull')
   for (const [pattern, filter] of Object.entries(filters)) {
     if ((filter?.limit ?? filter?.ttlMs) === undefined) continue
     if (!sent.some(({ path }) => intersect(path, pattern))) continue

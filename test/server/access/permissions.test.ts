@@ -31,7 +31,11 @@ const OWN: Permission = {
 
 test('a visitor of a static node can neither administer nor monitor it', async () => {
   const visitor = await staticAccess.principalOf({ headers: {} })
-  expect(VERBS.filter((verb) => !visitor.may(verb, '**')).sort()).toEqual(['admin', 'monitor'])
+  expect(VERBS.filter((verb) => !visitor.may(verb, '**')).sort()).toEqual([
+    'admin',
+    'history',
+    'monitor',
+  ])
 })
 
 test('a missing permission is a 401 without a token, and a 403 with one', async () => {

@@ -226,7 +226,7 @@ test('a secret that Windows saved in UTF-16 is read correctly', async () => {
   expect(files[2]).toEqual(files[0])
 })
 
-test('a changed token file takes effect at once, and a broken one changes nothing', async () => {
+test('a changed token file takes effect at once, and a broken one keeps the tokens that it lists', async () => {
   const path = await tokenFile()
   const logged: string[] = []
   const log = (_fields: object, message: string): void => void logged.push(message)
@@ -246,7 +246,7 @@ test('a changed token file takes effect at once, and a broken one changes nothin
       })
       .toBeGreaterThan(before)
   }
-  await replace('{"tokens": [')
+  await replace(`{"tokens": [{ "token": "${tokens.guest}"`)
   expect(logged.at(-1)).toContain('the previous version stays in use')
   expect(await status(tokens.guest)).toBe(200)
   await replace('{"tokens": []}')
