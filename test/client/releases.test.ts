@@ -96,6 +96,31 @@ test.each([
   await expect.poll(() => room.value).toMatchObject([{ data: 'here' }])
 })
 
+test('a node of 0.8.0 without strict refuses the mistakes of this client, and applies a named form', async () => {
+  const { url, state } = await nodeOf('0.8.0')
+  await state.set('tasks/1', { n: 1 })
+  const client = connected(url)
+  await expect(client.patch('tasks/1', [2])).rejects.toThrow('not an object')
+  await client.patch('tasks/1', [3], { form: 'merge-patch' })
+  expect((await state.get('tasks/1'))!.data).toEqual([3])
+})
+
+test('the queued patches of a client of 0.8.0 are delivered, or kept with a reason', async () => {
+  const { url, state } = await nodeOf('this version')
+  await state.set('tasks/1', { tags: ['bug'], price: { net: 1 } })
+  const options = { WebSocket, offline: 'app', directory: scratchDir() }
+  const away = CLIENTS['0.8.0'].connect(NOWHERE, options)
+  await away.patch('tasks/1', { tags: { urgent: true } })
+  await away.patch('tasks/1', { 'price.net': 2 })
+  await away.close()
+  const { sync } = connected(url, options)
+  await sync.caughtUp()
+  expect((await state.get('tasks/1'))!.data).toEqual({ tags: { urgent: true }, price: { net: 1 } })
+  expect(sync.state.refused).toMatchObject([
+    { write: { data: { 'price.net': 2 } }, error: { code: 'SKERRY_CALL_MISTAKEN' } },
+  ])
+})
+
 test('a strict node of 0.8.0 ignores the version of the protocol, on a socket and in a check of the token', async () => {
   const tokenFile = await tokenFileOf({ ada: [{ verbs: ['read'] }] })
   const { url } = await nodeOf('0.8.0', { strict: true, tokenFile })

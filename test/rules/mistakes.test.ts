@@ -510,7 +510,7 @@ describe('events and cluster', () => {
     'a misspelt id of a decommission': post('events/decommission?node=other'),
     'a field beside an object': post('events/batch', [{ ...record, event: {} }]),
     'an unknown option of a scan': (node) => node.events.scan({ since: 1 } as never).next(),
-    'an unknown parameter of a scan': (node) => send(node, 'GET _skerry/events?since=1'),
+    'an unknown parameter of a scan': (node) => send(node, 'GET _skerry/events?user=ada'),
     'options before a handler': async (node) => node.events.consume('a', {} as never).close(),
     'an unknown field of a request': post('cluster/reset', { reason: 'secret' }),
   }

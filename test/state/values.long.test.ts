@@ -281,25 +281,15 @@ test('a loop of awaited writes in memory lets the event loop turn', async () => 
   expect(hasTurned).toBe(true)
 })
 
-test('a read answers despite an unknown option, and names it in its hints and once in the log', async () => {
-  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  const { state } = await runningNode({ logger })
+test('a read refuses an unknown option, unless it is undefined', async () => {
+  const { state } = await runningNode()
   await state.set('users/ada', { name: 'Ada' })
-  logger.warn.mockClear()
-  const list = () => state.list(LIST, { filter: {}, limit: 1, other: undefined } as never)
-  const naming = (name: string): unknown => expect.stringContaining(`'${name}' is ignored`)
-  expect(await list()).toHaveLength(1)
-  expect((await list()).hints).toEqual([naming('filter')])
-  expect(await state.count(LIST, { limit: 1 } as never)).toMatchObject({
-    count: 1,
-    hints: [naming('limit')],
-  })
-  expect(await state.count(LIST, { groupBy: 'name' })).not.toHaveProperty('hints')
-  state.watch(LIST, { sort: 'name' } as never).close()
-  await state.history('users/ada', { since: 1 } as never)
-  expect(logger.warn.mock.calls).toEqual(
-    ['filter', 'limit', 'sort', 'since'].map((name) => [{}, naming(name)]),
-  )
+  expect(await state.list(LIST, { limit: 1, other: undefined } as never)).toHaveLength(1)
+  await expect(state.list(LIST, { filter: {} } as never)).rejects.toThrow("'filter' is unknown")
+  await expect(state.count(LIST, { limit: 1 } as never)).rejects.toThrow("'limit' is unknown")
+  expect(() => state.watch(LIST, { sort: 'name' } as never)).toThrow("'sort' is unknown")
+  const reading = state.history('users/ada', { since: 1 } as never)
+  await expect(reading).rejects.toThrow("'since' is unknown")
 })
 
 test('a function in the place of a condition deletes nothing', async () => {

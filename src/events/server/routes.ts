@@ -3,11 +3,11 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { MEMBERS_HEADER } from '../../core/headers.ts'
 import { scanData } from '../../core/json-scan.ts'
-import { unknownOptionMistake } from '../../core/mistakes/options.ts'
+import { describeUnknownOption } from '../../core/mistakes/options.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { warningOnce } from '../../core/warning-once.ts'
 import { warnProcess } from '../../server/log.ts'
-import { NARROWINGS } from '../../core/mistakes/narrowing.ts'
+import { findUnknown } from '../../core/mistakes/narrowing.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import { type Coordinator, SCAN_OPTIONS } from '../coordinator.ts'
 import { eventLine } from '../reading/export.ts'
@@ -104,8 +104,8 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   })
   app.get<{ Querystring: Query }>('/', async (request, reply) => {
     const { from, to, subject } = request.query
-    const narrowings = Object.entries(request.query).filter(([name]) => NARROWINGS.includes(name))
-    refuseMistake(unknownOptionMistake('scan', Object.fromEntries(narrowings), SCAN_OPTIONS))
+    const unknown = findUnknown(targetQuery(request.raw.url!), SCAN_OPTIONS)
+    if (unknown !== undefined) refuseMistake(describeUnknownOption(unknown, 'scan', SCAN_OPTIONS))
     const maxUnreachable = unreachableOf(request.query['maxUnreachable'])
     const lines = scanLines(coordinator, { from, to, subject, maxUnreachable })
     if (!coordinator.arePeersConfirmed) void reply.header(MEMBERS_HEADER, 'unconfirmed')
