@@ -7,7 +7,7 @@ import { createServer } from 'skerry'
 import { connect } from 'skerry/client'
 import { LinkProxy } from 'skerry/testing'
 import { WebSocket } from 'ws'
-import { type Paths, sell } from './page/sales.ts'
+import { type Paths, retrySales, sell } from './page/sales.ts'
 
 test('a sale made offline outlives a restart, and counts once', { timeout: 60_000 }, async (t) => {
   const shop = await createServer({ memory: true, port: 0 })
@@ -32,5 +32,35 @@ test('a sale made offline outlives a restart, and counts once', { timeout: 60_00
 
   for await (const sales of shop.state.watch('sales/*')) if (sales.length > 0) break
   assert.equal((await shop.state.list('sales/*')).length, 1)
+  assert.deepEqual((await shop.state.get('stock/tea'))?.data, { left: 8 })
+})
+
+test('a refused sale is booked at the next connection', { timeout: 60_000 }, async (t) => {
+  let isClosed = true
+  const write = () => {
+    if (isClosed) throw new Error('the day is closed')
+  }
+  const shop = await createServer({ memory: true, port: 0, filters: { 'sales/*': { write } } })
+  await shop.listen()
+  await shop.state.set('stock/tea', { left: 10 })
+  const line = await LinkProxy.open(shop.url)
+  const directory = mkdtempSync(join(tmpdir(), 'till-'))
+  const till = connect<Paths>(line.url, { offline: true, directory, WebSocket })
+  retrySales(till)
+  t.after(async () => {
+    await till.close()
+    await shop.close()
+    line.close()
+    rmSync(directory, { recursive: true })
+  })
+
+  await till.sync.caughtUp()
+  await sell(till, 'Ada', [{ article: 'tea', name: 'Tea', cents: 280, count: 2 }])
+  assert.equal(till.sync.state.refused[0].held, true)
+  isClosed = false
+  line.cut()
+  line.heal()
+
+  for await (const sales of shop.state.watch('sales/*')) if (sales.length > 0) break
   assert.deepEqual((await shop.state.get('stock/tea'))?.data, { left: 8 })
 })
