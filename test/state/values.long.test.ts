@@ -1,4 +1,4 @@
-import { expect, expectTypeOf, test, vi } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
 import type { SkerryError, StateEntry, VersionedEntry } from '../../src/index.ts'
 import type { Watch } from '../../src/core/watch.ts'
 import { connected } from '../client/connected.ts'
