@@ -219,7 +219,9 @@ test('a delete by conditions is refused wherever a migration leaves their field 
   const node = await depot()
   await node.values.set('stops/2', { done: 'maybe' })
   const remove = (field: string, ne: string | boolean) =>
-    node.values.delete('stops/*', { where: { [field]: { ne } } })
+    node.values.delete('stops/*', {
+      where: { $or: [{ [field]: { exists: false } }, { [field]: { ne } }] },
+    })
   const backfill = migrate(node)
   await expect(remove('status', 'open')).rejects.toThrow('the backfill has not ended')
   await backfill.catchUp()
@@ -533,6 +535,6 @@ test.each([
 test('a delete by a condition is refused for an entry that is too large to convert', async () => {
   const node = await depot({}, { address: 'Quay'.padEnd(600_000) })
   await migrate(node, [STREET]).catchUp()
-  const where = { 'place.street': { ne: 'Pier' } }
+  const where = { $or: [{ 'place.street': { exists: false } }, { 'place.street': { ne: 'Pier' } }] }
   await expect(node.values.delete('stops/*', { where })).rejects.toThrow('is not converted')
 })
