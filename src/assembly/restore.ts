@@ -25,6 +25,7 @@ import {
   type ByteTransform,
   ENCRYPTED_FILE,
   gapsIn,
+  isOfEmptyStart,
   MANIFEST_FILE,
   markRestored,
   RECORDS_FILE,
@@ -42,13 +43,15 @@ interface RestoreOptions {
   readonly identity?: string
   /** The token file to create from the backup's users. */
   readonly tokenFile?: string
+  /** True also restores the backup of a node that had started without its data. */
+  readonly force?: boolean
 }
 
 /**
  * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
  * (id), so that peers compare their entries with it and send what is missing.
  * @param data must be empty or missing; it is left so after an error
- * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY
+ * @throws SKERRY_BACKUP_INVALID, SKERRY_BACKUP_OF_EMPTY_START, SKERRY_DIR_NOT_EMPTY
  * @throws SKERRY_BACKUP_LOCKED if it is encrypted, and `identity` is missing or wrong
  * @throws SKERRY_FILE_FAILED if the disk fails
  */
@@ -56,9 +59,11 @@ export async function restoreBackup(
   dir: string,
   data: string,
   progress: BackupProgress = () => undefined,
-  { identity, tokenFile }: RestoreOptions = {},
+  { identity, tokenFile, force }: RestoreOptions = {},
 ): Promise<{ manifest: AnyManifest; hasAccounts: boolean }> {
   const manifest = await readManifest(dir)
+  if (isOfEmptyStart(manifest) && !force)
+    throw skerryError('BACKUP_OF_EMPTY_START', describeEarlierBackups(dir, manifest))
   await assertVacant(data)
   const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
   const users =
@@ -71,6 +76,14 @@ export async function restoreBackup(
   return { manifest, ...found }
 }
 
+/** Says where the data from before an empty start is. */
+function describeEarlierBackups(dir: string, { beforeEmptyStart = [] }: AnyManifest): string {
+  const [first, second] = beforeEmptyStart.map((name) => join(dir, '..', name))
+  if (first === undefined) return 'The earlier data is in the backups from before that start'
+  const between = second ? `, and the last after an earlier empty start is ${second}` : ''
+  return `The last backup of the earlier data is ${first}${between}`
+}
+
 /** Reads the users of a backup, and checks that they can be restored to `tokenFile`. */
 function usersFor(
   tokenFile: string,
@@ -80,7 +93,7 @@ function usersFor(
 ): Promise<UserFiles> {
   if (users === undefined) {
     const why =
-      'this backup has no users, so nothing was restored. Name a scheduled backup that was taken with withUsers, or leave out --token-file'
+      'this backup has no users, so nothing was restored. Name a scheduled backup that has tokens.json, or leave out --token-file'
     throw skerryError('OPTION_INVALID', '--token-file', tokenFile, why)
   }
   assertNoUserFiles(tokenFile)
@@ -135,7 +148,7 @@ async function restoreRecords(
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     if (store.beganEmpty && !manifest.beforeEmptyStart)
       await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
-    const isWhole = gapsIn(manifest).records === 0
+    const isWhole = gapsIn(manifest).records === 0 && manifest.loss === undefined
     await new Restores(store).record(engines.get(STORE)!, isWhole, () =>
       markRestored(store, Date.parse(manifest.taken)),
     )

@@ -10,7 +10,12 @@ export function addServe(program: Command): void {
     .command('serve')
     .description('run a node')
     .addHelpOption(new Flag('-h, --help', 'List all options').helpGroup(`${COMMON_GROUP}:`))
-  for (const [name, option] of flags) command.addOption(flagFor(name, option))
+  for (const [name, option] of flags) {
+    command.addOption(flagFor(name, option))
+    if (option.negation === undefined) continue
+    const negated = new Flag(flagOf(name).replace('--', '--no-'), option.negation)
+    command.addOption(negated.helpGroup(`${option.group}:`))
+  }
   const about = 'JSON file with options by name, as in docs/config.schema.json'
   command.addOption(new Flag('--config <file>', about).helpGroup(`${COMMON_GROUP}:`))
   command.action(async (given: Flags) => {

@@ -190,6 +190,10 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
+  /** Throws if the node's folders are placed unsafely. Called before anything is opened. */
+  checkPaths?(options: ResolvedOptions): Promise<void>
+  /** Throws if the node must not begin with a new, empty store. Called before that is created, unless it is in memory. */
+  checkNewStore?(options: ResolvedOptions): Promise<void>
   /** Throws if a data directory must not be opened as a store of its own. Called before anything is written. */
   checkData?(engine: StoreEngine, directory: string, options?: ResolvedOptions): Promise<void>
   /** Creates the token authenticator, before the store opens. Called only if the node is configured to use tokens. */

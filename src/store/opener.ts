@@ -15,6 +15,8 @@ export interface StoreNode {
   readonly history?: HistoryPolicy
   /** Warns the operator of a setting that can lose data. */
   readonly warn?: (message: string) => void
+  /** Runs before a new, empty store is created on a database server, and prevents that by throwing. */
+  readonly beforeCreate?: () => Promise<void>
 }
 
 /** The settings of a store on the local disk or in memory. */

@@ -10,17 +10,23 @@ const ADVICE = [
   'Restore a backup, or write again, what no peer has. Replace a disk on which this happens twice.',
 ]
 
+interface CheckFlags {
+  readonly json?: true
+}
+
 export function addCheck(program: Command): void {
   program
     .command('check')
     .description('read the data directory of a stopped node, and say what is damaged there')
-    .argument('[dir]', 'the data directory', 'skerry-data')
+    .argument('[dir]', 'the data directory; by default SKERRY_DATA, or skerry-data')
     .option('--json', 'print the same as JSON')
-    .action(check)
+    .action((dir: string | undefined, flags: CheckFlags) =>
+      check(dir ?? process.env['SKERRY_DATA'] ?? 'skerry-data', flags),
+    )
 }
 
 /** Runs `skerry check`, and sets the exit code to 1 if anything is damaged. */
-async function check(dir: string, { json }: { readonly json?: true }): Promise<void> {
+async function check(dir: string, { json }: CheckFlags): Promise<void> {
   const { checkData } = await import('../../store/backup/check.ts')
   const faults = await checkData(dir)
   const words = faults.length === 0 ? [`${dir} is whole`] : [...faults.flatMap(linesOf), ...ADVICE]

@@ -78,6 +78,21 @@ export const commandErrors = {
     message: (dir: string, why: string) =>
       `the backup to '${dir}' has failed: ${why}; fix that, and run it again`,
   },
+  BACKUP_INCOMPLETE: {
+    status: 500,
+    message: (dir: string, gaps: string) =>
+      `the backup in '${dir}' lacks ${gaps}; the rest can be restored. Keep the older backups, and see skerry status or skerry check`,
+  },
+  BACKUP_OF_EMPTY_START: {
+    status: 409,
+    message: (advice: string) =>
+      `this backup is of a node that started without its data, so it may be nearly empty; nothing was restored. ${advice}. To restore this one all the same, add --force`,
+  },
+  EMPTY_START: {
+    status: 500,
+    message: (backup: string) =>
+      `this node would start empty, but it has backups, such as '${backup}'; mount its disk and check the options 'data' and 'postgres', or run skerry restore. To start empty on purpose, move the backups out of 'backup.dir' (--backup-dir)`,
+  },
   BACKUP_RUN_FAILED: {
     status: 500,
     message: (why: string) => `the node's backup has failed: ${why}; fix that, and run it again`,

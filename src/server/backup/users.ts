@@ -20,24 +20,37 @@ export interface UserFiles {
   readonly state: Buffer | undefined
 }
 
-/** Reads a node's token file and state. Throws if one is broken, since its copy must not displace a good one. */
+/**
+ * Reads a node's token file and state, with each plain token replaced by its hash. Throws if one is broken, since its
+ * copy must not displace a good one.
+ */
 export async function readUserFiles(tokenFile: string): Promise<UserFiles> {
-  const { parseTokenFile } = await import('../tokens/token-file.ts')
-  const read = async (file: string, check: (text: string) => unknown) => {
-    try {
-      const bytes = await readFile(file)
-      check(decodedText(bytes))
-      return bytes
-    } catch (error) {
-      throw skerryErrorFrom(error, 'FILE_FAILED', file, messageOf(error))
-    }
+  const { digestOf, parseTokenFile } = await import('../tokens/token-file.ts')
+  const hashTokens = (bytes: Buffer) => {
+    const file = parseTokenFile(decodedText(bytes))
+    if (!file.tokens?.some(({ token }) => token !== undefined)) return bytes
+    const tokens = file.tokens.map((one) => ({ ...one, token: undefined, sha256: digestOf(one) }))
+    return Buffer.from(`${JSON.stringify({ ...file, tokens }, null, 2)}\n`)
   }
   // An edit replaces the state first, so in this order the state is never the older one.
-  const tokens = await read(tokenFile, parseTokenFile)
+  const tokens = await readChecked(tokenFile, hashTokens)
   const stateFile = stateFileOf(tokenFile)
   return {
     tokens,
-    state: existsSync(stateFile) ? await read(stateFile, parseSecretJson) : undefined,
+    state: existsSync(stateFile) ? await readChecked(stateFile, checkState) : undefined,
+  }
+}
+
+function checkState(bytes: Buffer): Buffer {
+  parseSecretJson(decodedText(bytes))
+  return bytes
+}
+
+async function readChecked(file: string, check: (bytes: Buffer) => Buffer): Promise<Buffer> {
+  try {
+    return check(await readFile(file))
+  } catch (error) {
+    throw skerryErrorFrom(error, 'FILE_FAILED', file, messageOf(error))
   }
 }
 

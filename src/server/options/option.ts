@@ -15,6 +15,8 @@ export interface Option {
    * this name as well as the option's own name.
    */
   readonly flag?: string | false
+  /** The help of the flag `--no-…`, for a toggle that is on by default. */
+  readonly negation?: string
   /** The nested config field that receives this option's value, as a dotted path such as `tls.cert`. */
   readonly into?: string
   /** Options that must be given with this one. */

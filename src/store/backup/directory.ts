@@ -59,3 +59,11 @@ async function isVacant(dir: string): Promise<boolean> {
 export async function holdsData(dir: string): Promise<boolean> {
   return (await readdir(dir)).some((name) => /^(CURRENT$|data\.|MANIFEST-)/.test(name))
 }
+
+/** True if a node would create a new store in this directory. One that can't be read fails when it is opened. */
+export function lacksData(dir: string): Promise<boolean> {
+  return holdsData(dir).then(
+    (holds) => !holds,
+    (error: NodeJS.ErrnoException) => error.code === 'ENOENT',
+  )
+}

@@ -11,6 +11,9 @@ import { containing } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
 import { ageInHours, DAY_MS, HOUR_MS, ScheduledNode } from './scene.ts'
 
+/** A node with a peer may start empty beside its backups. */
+const withPeer = async () => ({ peers: [(await runningNode()).url] })
+
 const check = ({ server }: ScheduledNode) => run(['status', '--check', '--url', server.url])
 
 test('a node backs up at each interval, rotates, and after a start makes up only a run that is due', async () => {
@@ -89,7 +92,7 @@ test('after an empty start, the status and a restore name the last backup of the
   const [good, volume] = [await node.next(DAY_MS), node.data]
   for (let starts = 0; starts < 3; starts++) {
     node.data = scratchDir()
-    await node.start({ keep: 1 })
+    await node.start({ keep: 1 }, await withPeer())
     await node.next()
     expect(node.findings()).toContain(`The last is ${good}`)
   }
@@ -112,7 +115,7 @@ test('moving the earlier backups away accepts an empty start', async () => {
   const node = await new ScheduledNode().start()
   const earlier = await node.next()
   node.data = scratchDir()
-  await node.start()
+  await node.start({}, await withPeer())
   await node.next()
   expect(await check(node)).toMatchObject({ code: 1 })
   renameSync(earlier, scratchDir())

@@ -31,6 +31,20 @@ describe('on PostgreSQL', () => {
     expect(await dataOf(await started({ data }), 'a/*')).toEqual({ 'a/1': 1 })
   })
 
+  test('a new store is refused beside backups, each time, but a new copy is not', async () => {
+    const name = newName()
+    const backup = { dir: scratchDir() }
+    const first = await serverOn(postgres.url, { name }, { backup })
+    await expect.poll(() => datedBackups(backup.dir)).toHaveLength(1)
+    await first.close()
+    await (await serverOn(postgres.url, { name, data: scratchDir() }, { backup })).close()
+    const lost = { name: newName(), data: scratchDir() }
+    for (let starts = 0; starts < 2; starts++)
+      await expect(serverOn(postgres.url, lost, { backup })).rejects.toMatchObject({
+        code: 'SKERRY_EMPTY_START',
+      })
+  })
+
   test('a standby reports that the leading server takes no backups, until one is taken', async () => {
     const [name, clock] = [newName(), new SkippingClock()]
     const patient = { name, leaseMs: HOUR_MS, timeoutMs: 2 * HOUR_MS }

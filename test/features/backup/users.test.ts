@@ -11,9 +11,9 @@ import {
 import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { expect, test } from 'vitest'
 import { type BackupManifest, type BackupOptions, createServer } from '../../../src/index.ts'
-import { datedName, rotate } from '../../../src/features/backup/server/rotation.ts'
+import { datedBackups, datedName, rotate } from '../../../src/features/backup/server/rotation.ts'
 import { createUserFiles } from '../../../src/server/backup/users.ts'
-import { scratchDir } from '../../cli/command.ts'
+import { scratchDir, serve } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { account, admitted, tokenFileWith } from '../users/fleet.ts'
 import { markersIn } from '../../support/markers.ts'
@@ -23,7 +23,7 @@ import { DAY_MS, ScheduledNode } from './scene.ts'
 const noAge = whyMissing('age')
 const STATE = '{"usedIds":["ada","a-former-user"]}'
 
-async function backedUp(backup: Partial<BackupOptions> = { withUsers: true }) {
+async function backedUp(backup: Partial<BackupOptions> = {}) {
   const ada = await account('ada')
   const { path: tokenFile, change } = await tokenFileWith({ people: [ada] })
   writeFileSync(`${tokenFile}.state`, STATE)
@@ -58,6 +58,31 @@ test('encrypted users are restored for their owner only, and can sign in', async
   expect(await admitted(node.server, ['ada'])).toEqual(['ada'])
 })
 
+test('a backup has a plain token only as its hash, and the restored token works', async () => {
+  const token = 'a-plain-token-of-more-than-32-characters'
+  const tokenFile = `${scratchDir()}/tokens.json`
+  const tokens = [{ name: 'reader', token, rights: [{ verbs: ['read'] }] }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens }))
+  const node = await new ScheduledNode().start({}, { tokenFile })
+  await node.server.state.set('a', 1)
+  const folder = await node.next().then(() => node.next(DAY_MS))
+  expect(markersIn(folder, [token])).toEqual([])
+  const data = scratchDir()
+  const file = `${scratchDir()}/tokens.json`
+  expect((await run(['restore', folder, '--data', data, '--token-file', file])).code).toBe(0)
+  await node.start({}, { data, tokenFile: file })
+  const headers = { authorization: `Bearer ${token}` }
+  expect((await fetch(`${node.server.url}/a`, { headers })).status).toBe(200)
+})
+
+test('a flag leaves the users out', async () => {
+  const { path: tokenFile } = await tokenFileWith({ people: [await account('ada')] })
+  const dir = scratchDir()
+  await serve('--memory', '--token-file', tokenFile, '--backup-dir', dir, '--no-backup-with-users')
+  await expect.poll(() => datedBackups(dir)).toHaveLength(1)
+  expect((await datedBackups(dir))[0]!.manifest).not.toHaveProperty('users')
+})
+
 test('users can be decrypted by the program age, as for a hardware key', async (context) => {
   if (noAge) context.skip(noAge)
   const { identity, encryptTo } = await keyPair()
@@ -71,8 +96,8 @@ test('users can be decrypted by the program age, as for a hardware key', async (
   expect(readFileSync(file)).toEqual(readFileSync(tokenFile))
 })
 
-test('only scheduled backups have users, and only with withUsers', async () => {
-  const { node, folder, tokenFile, target, restore, secrets } = await backedUp({})
+test('only scheduled backups have users, unless withUsers is false', async () => {
+  const { node, folder, tokenFile, target, restore, secrets } = await backedUp({ withUsers: false })
   expect(markersIn(folder, secrets)).toEqual([])
   expect((await restore()).stderr).toContain('has no users')
   expect(readdirSync(target)).toEqual([])
@@ -86,7 +111,7 @@ test('only scheduled backups have users, and only with withUsers', async () => {
     '--token-file',
     tokenFile,
   ])
-  await node.start({ withUsers: true }, { tokenFile })
+  await node.start({}, { tokenFile })
   expect(markersIn(await node.next(), secrets)).toEqual(secrets)
   await node.server.backupTo(`${target}/method`)
   const env = { SKERRY_TOKEN: added.stdout.trim() }
@@ -139,18 +164,27 @@ test.each([
   ['U--U', [1]],
   ['UU-U', [0]],
   ['--UU', [0, 1]],
-])('of the backups %s, where U has users, keeping two removes %j', async (kinds, days) => {
-  const dir = scratchDir()
-  const backups = Array.from(kinds, (kind, day) => {
-    const name = datedName(new Date(day * DAY_MS))
-    const manifest = { node: 'a', ...(kind === 'U' && { users: { tokens: '' } }) } as BackupManifest
-    mkdirSync(`${dir}/${name}`)
-    writeFileSync(`${dir}/${name}/backup.json`, JSON.stringify(manifest))
-    return { name, manifest }
-  })
-  const { removed } = await rotate(dir, backups.at(-1)!, 2)
-  expect(removed).toEqual(days.map((day) => backups[day]!.name))
-})
+  ['--xx-', [0, 2]],
+  ['--x', []],
+])(
+  'of the backups %s, where U has users and x lacks a record, keeping two removes %j',
+  async (kinds, days) => {
+    const dir = scratchDir()
+    const backups = Array.from(kinds, (kind, day) => {
+      const name = datedName(new Date(day * DAY_MS))
+      const manifest = {
+        node: 'a',
+        ...(kind === 'U' && { users: { tokens: '' } }),
+        ...(kind === 'x' && { damaged: ['a'] }),
+      } as BackupManifest
+      mkdirSync(`${dir}/${name}`)
+      writeFileSync(`${dir}/${name}/backup.json`, JSON.stringify(manifest))
+      return { name, manifest }
+    })
+    const { removed } = await rotate(dir, backups.at(-1)!, 2)
+    expect(removed).toEqual(days.map((day) => backups[day]!.name))
+  },
+)
 
 test('backups in the folder of the app are refused', async () => {
   const app = scratchDir()

@@ -225,7 +225,7 @@ async function replica(url: string, key: string): Promise<string> {
   return (await fetch(`${url}/_skerry/events/replicas/${key}`)).text()
 }
 
-test('a backup of a data directory warns of records that the disk has lost', async () => {
+test('a backup of a data directory fails for records that the disk has lost, and so does its restore', async () => {
   const [data, backup] = [join(scratchDir(), 'data'), join(scratchDir(), 'backup')]
   const node = await onDisk(data)
   await write(node.url, 3, '1')
@@ -235,8 +235,9 @@ test('a backup of a data directory warns of records that the disk has lost', asy
   database.exec("INSERT INTO losses VALUES ('the database has gaps', 1)")
   database.close()
   const { code, stderr } = await run(['backup', backup, '--data', data])
-  expect(stderr).toBe('records are missing that the disk has lost: the database has gaps\n')
-  expect(code).toBe(0)
+  expect(stderr).toContain('lacks records that the disk has lost (the database has gaps)')
+  expect(code).toBe(1)
+  expect((await run(['restore', backup, '--data', scratchDir()])).code).toBe(1)
 })
 
 test('on a terminal, backup and restore answer in words and show their progress', async () => {

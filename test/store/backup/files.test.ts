@@ -26,7 +26,7 @@ test('check and both kinds of backup list a missing and a damaged file, and no i
   ]
   const { stdout, stderr } = await run(['backup', scratchDir(), '--url', node.url])
   expect(JSON.parse(stdout)).toMatchObject({ faultyFiles })
-  expect(stderr).toContain('2 files are missing or damaged')
+  expect(stderr).toContain('lacks 2 missing or damaged files')
   await node.close()
   expect(await writeBackup(scratchDir(), restingBackup(data))).toMatchObject({ faultyFiles })
   const files = faultyFiles.map(

@@ -2,7 +2,7 @@ import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   type AnyManifest,
-  gapsIn,
+  describeGaps,
   MANIFEST_FILE,
   CONTENT_FILES,
   RECORDS_FILES,
@@ -66,7 +66,7 @@ export async function datedBackups(parent: string): Promise<DatedBackup[]> {
 /** Removes the oldest dated backups under `parent`, and keeps `keep` of them, including the new backup `name`. */
 export async function rotate(
   parent: string,
-  { name, manifest, hasLoss }: DatedBackup & { hasLoss?: boolean },
+  { name, manifest }: DatedBackup,
   keep: number,
 ): Promise<Rotation> {
   const own: DatedBackup[] = []
@@ -85,13 +85,18 @@ export async function rotate(
     ...(otherRecipients.length > 0 && { otherRecipients }),
     ...(withUsers.length > 0 && { withUsers }),
   }
-  const keptBecause = hasLoss ? 'the disk has lost records' : faultOf(manifest)
+  const keptBecause = faultOf(manifest)
   if (keptBecause !== undefined) return { removed: [], ...listed, keptBecause }
   // Keep later backups, or two simultaneous runs would remove each other's backup.
   const older = own.filter((other) => other.name < name)
   const newest = (all: DatedBackup[]) => all.toReversed().slice(0, keep - 1)
-  // Count the backups with users apart, so that none is displaced by one without them.
-  const kept = new Set([...newest(older), ...newest(older.filter((each) => each.manifest.users))])
+  // Count the complete backups apart, and those with users, so that none is displaced by one that lacks something.
+  const complete = older.filter((each) => describeGaps(each.manifest) === undefined)
+  const groups = [older, complete].flatMap((all) => [
+    all,
+    all.filter((each) => each.manifest.users),
+  ])
+  const kept = new Set(groups.flatMap(newest))
   const removed = older.filter((each) => !kept.has(each))
   for (const old of removed) await remove(join(parent, old.name), old.manifest)
   return { removed: removed.map((each) => each.name), ...listed }
@@ -103,9 +108,9 @@ export function recipientsOf(manifest: AnyManifest): string {
 
 /** Says why a backup can't replace older ones; undefined if it can. */
 export function faultOf(manifest: AnyManifest): string | undefined {
+  if (manifest.loss !== undefined) return 'the disk has lost records'
   if (manifest.beganEmpty) return 'the node started with an empty data directory; see skerry status'
-  const { records, files } = gapsIn(manifest)
-  return records + files > 0 ? 'the new one lacks damaged records or files' : undefined
+  return describeGaps(manifest) && 'the new one lacks damaged records or files'
 }
 
 /** Reads a folder's manifest. The result is empty without one, as while another backup is being written. */

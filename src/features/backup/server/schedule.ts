@@ -3,7 +3,6 @@ import { NS_PER_MS } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { sleep } from '../../../core/sleep.ts'
-import { isInside } from '../../../runtime/real-path.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { TimeBudget } from '../../../server/http/budget.ts'
 import { warnOperator } from '../../../server/log.ts'
@@ -59,14 +58,7 @@ export class BackupSchedule {
   /** @throws SKERRY_OPTION_INVALID */
   static async open(context: NodeContext, options: BackupOptions, source: Source) {
     const series = await BackupSeries.open(context, options)
-    const [{ data, logger }, { dir, encryptionWarning }] = [context.options, series]
-    if (encryptionWarning) warnOperator(logger, {}, encryptionWarning)
-    if (data !== undefined && (await isInside(data, dir)))
-      warnOperator(
-        logger,
-        { dir },
-        'the backups are in the data directory, and would be lost with it',
-      )
+    if (series.encryptionWarning) warnOperator(context.options.logger, {}, series.encryptionWarning)
     return new BackupSchedule(context, series, source, durationMs(options.every ?? DEFAULT_EVERY))
   }
 

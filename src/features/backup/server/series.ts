@@ -6,18 +6,12 @@ import { RECORD } from '../../../store/records.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import {
   type BackupEncryption,
+  describeGaps,
   MANIFEST_FILE,
   writeAnyBackup,
 } from '../../../server/backup/backup.ts'
-import {
-  type DatedBackup,
-  datedBackups,
-  datedName,
-  faultOf,
-  recipientsOf,
-  rotate,
-  timeOfName,
-} from './rotation.ts'
+import { listBeforeEmptyStart } from './empty-start.ts'
+import { datedBackups, datedName, faultOf, recipientsOf, rotate, timeOfName } from './rotation.ts'
 import { type BackupOptions, DEFAULT_KEEP } from './table.ts'
 import { writeDated } from './unfinished-backups.ts'
 import { addToBackup, readUserFiles } from '../../../server/backup/users.ts'
@@ -34,6 +28,8 @@ export interface Taken {
 /** A backup that this process has written. */
 export interface Written extends Taken {
   readonly folder: string
+  /** The records and files that it lacks, in words. */
+  readonly gaps: string | undefined
 }
 
 /** The dated backups in the directory of the option `backup`. They are the only stored state of the schedule. */
@@ -58,7 +54,7 @@ export class BackupSeries {
     this.dir = resolve(options.dir)
     this.#context = context
     this.#keep = options.keep ?? DEFAULT_KEEP
-    this.#tokenFile = options.withUsers ? context.options.tokenFile : undefined
+    this.#tokenFile = options.withUsers === false ? undefined : context.options.tokenFile
     this.#encryption = encryption
     this.#epochAtStart = context.store.epoch
   }
@@ -76,13 +72,10 @@ export class BackupSeries {
   /** Reads the directory, and resolves to the last backup of the node's data that meets the options. */
   async scan(nowMs: number): Promise<Taken | undefined> {
     const all = await datedBackups(this.dir)
-    const own = all.filter(({ manifest }) => manifest.epoch === this.#context.store.epoch)
-    // Only the first backup decides. A later one would mistake an empty start in between for earlier data.
-    const names =
-      own.length > 0
-        ? own.flatMap(({ manifest }) => manifest.beforeEmptyStart ?? [])
-        : await this.#predecessorsAmong(all)
-    this.#beforeEmptyStart = all.map(({ name }) => name).filter((name) => names.includes(name))
+    const { epoch } = this.#context.store
+    const own = all.filter(({ manifest }) => manifest.epoch === epoch)
+    const beganEmpty = own.length === 0 && (await this.#beganEmpty())
+    this.#beforeEmptyStart = listBeforeEmptyStart(all, epoch, beganEmpty)
     const last = own.findLast(
       ({ name, manifest }) =>
         // A backup from a clock that was ahead must not postpone the next one.
@@ -93,13 +86,11 @@ export class BackupSeries {
     return last && { startedMs: timeOfName(last.name), keptBecause: faultOf(last.manifest) }
   }
 
-  async #predecessorsAmong(others: readonly DatedBackup[]): Promise<string[]> {
-    const [{ store }, last] = [this.#context, others.at(-1)]
+  async #beganEmpty(): Promise<boolean> {
+    const { store } = this.#context
     // A store also counts as having begun empty if it renews its epoch in its first run.
-    if (!last || !store.beganEmpty || store.epoch !== this.#epochAtStart) return []
-    if (await readMetadata(store, RECORD.restoredWithoutEntries)) return []
-    // After several empty starts, the last backup is nearly empty itself.
-    return [...(last.manifest.beforeEmptyStart?.slice(0, 1) ?? []), last.name]
+    if (!store.beganEmpty || store.epoch !== this.#epochAtStart) return false
+    return !(await readMetadata(store, RECORD.restoredWithoutEntries))
   }
 
   /** Drops those of {@link beforeEmptyStart} that the operator has moved away. */
@@ -146,6 +137,7 @@ export class BackupSeries {
       keptBecause: messageOf(error),
     }))
     logger?.info({ folder, records: manifest.records, ...rotation }, 'a backup is stored')
-    return { folder, startedMs, usersError, keptBecause: rotation.keptBecause }
+    const gaps = describeGaps(manifest)
+    return { folder, startedMs, usersError, gaps, keptBecause: rotation.keptBecause }
   }
 }

@@ -16,7 +16,7 @@ export const DEFAULT_KEEP = 14
 
 /**
  * Has a node back itself up, from the time that it listens.
- * @example { dir: '/backup', every: '6h', keep: 28, withUsers: true }
+ * @example { dir: '/backup', every: '6h', keep: 28 }
  */
 export interface BackupOptions {
   /** Gets a dated folder for each backup. Give each node its own, on another disk than its data. */
@@ -27,7 +27,7 @@ export interface BackupOptions {
   readonly keep?: number | undefined
   /** One or more public keys of age. Default: no encryption. */
   readonly encryptTo?: string | readonly string[] | undefined
-  /** True adds the token file and its state, and so the hashes of all passwords and tokens. Default: false. */
+  /** False leaves out the token file and its state, with the hashes of all passwords and tokens. Default: true. */
   readonly withUsers?: boolean | undefined
 }
 
@@ -80,9 +80,10 @@ export const backupOptions = group('Backups', {
   },
   backupWithUsers: {
     kind: toggle,
-    text: 'Add the token file and its state to scheduled backups. They then have the hashes of all passwords and tokens.',
+    text: 'Add the token file and its state to scheduled backups. They then have the hashes of all passwords and tokens. `--no-backup-with-users` leaves them out.',
+    negation: 'Leave the token file and its state out of scheduled backups',
     into: 'backup.withUsers',
     needs: ['backupDir'],
-    unset: 'off',
+    unset: 'on',
   },
 })

@@ -28,7 +28,8 @@ export function postgresStore(url: string, options: PostgresStoreOptions = {}): 
       const { openPostgresEngine } = await import('../store/engine.ts')
       warnOfAddress(url, 'store', node.warn)
       // The database runs in real time, also under a node whose time is simulated.
-      return LocalStore.open(await openPostgresEngine(machineEnv, settings), env, node)
+      const engine = await openPostgresEngine(machineEnv, settings, node.beforeCreate)
+      return LocalStore.open(engine, env, node)
     },
   }
 }

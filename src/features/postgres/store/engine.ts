@@ -10,7 +10,11 @@ import { reasonOf } from '../../../core/reason.ts'
  * Opens an engine that writes to PostgreSQL, and reads from a copy in SQLite, since a store reads synchronously.
  * @throws SKERRY_POSTGRES_UNAVAILABLE, SKERRY_POSTGRES_UNFIT, SKERRY_POSTGRES_OTHER_STORE, or an error of the directory
  */
-export async function openPostgresEngine(env: Env, settings: StoreSettings): Promise<StoreEngine> {
+export async function openPostgresEngine(
+  env: Env,
+  settings: StoreSettings,
+  beforeCreate?: () => Promise<void>,
+): Promise<StoreEngine> {
   const copy = await Copy.open(settings.data)
   const sharing = new PostgresSharing(env, settings, copy)
   const close = async (): Promise<void> => {
@@ -21,7 +25,7 @@ export async function openPostgresEngine(env: Env, settings: StoreSettings): Pro
     }
   }
   try {
-    await sharing.open()
+    await sharing.open(beforeCreate)
   } catch (error) {
     await close()
     if (error instanceof SkerryError) throw error

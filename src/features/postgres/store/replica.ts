@@ -47,11 +47,13 @@ export class Replica {
   /**
    * Finds or creates the store. If the directory has a store of its own, that becomes the new one.
    * @param replaces true lets that store also replace an existing one of the same node
+   * @param beforeCreate runs if neither has a store, before the database is changed
    * @throws SKERRY_POSTGRES_OTHER_STORE if directory and database don't belong together
    */
-  async open(replaces: boolean): Promise<void> {
+  async open(replaces: boolean, beforeCreate?: () => Promise<void>): Promise<void> {
     const copy = this.#copy
     const { label, fingerprint, damage } = copy
+    if (!label && fingerprint === '' && !(await this.#hasStore())) await beforeCreate?.()
     // A copy proves that the tables once existed. Creating new tables would block their restore.
     const hasTables = await this.#tables.install(label === undefined)
     if (!hasTables || (await this.#tables.find()) === undefined) {
@@ -115,6 +117,10 @@ export class Replica {
     await copy.write([], { isWhole: true })
     await this.follower?.reload()
     this.#isAstray = false
+  }
+
+  async #hasStore(): Promise<boolean> {
+    return (await this.#tables.install(false)) && (await this.#tables.find()) !== undefined
   }
 
   async #replace(isWanted: boolean): Promise<void> {

@@ -88,9 +88,9 @@ export class PostgresSharing implements Sharing {
   }
 
   /** Resolves once the server can work. */
-  async open(): Promise<void> {
+  async open(beforeCreate?: () => Promise<void>): Promise<void> {
     this.risks = await checkSettings(this.#tables.database)
-    await this.#replica.open(this.#replaces)
+    await this.#replica.open(this.#replaces, beforeCreate)
     while (this.trouble) {
       try {
         if (await this.#look()) await this.#beat()
