@@ -8,7 +8,7 @@ FROM node:24-slim
 RUN --mount=type=bind,from=package,source=/package,target=/package \
     npm install --global --no-audit --no-fund /package/skerry-*.tgz \
     && npm cache clean --force \
-    && install --directory --owner=node --group=node --mode=0700 /data
+    && install --directory --owner=node --group=node --mode=0700 /data /backup
 
 USER node
 WORKDIR /data

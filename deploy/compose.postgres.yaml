@@ -6,6 +6,8 @@ x-server: &server
   environment:
     SKERRY_ID: office
     SKERRY_TOKEN_FILE: /etc/skerry/tokens.json
+    # Set BACKUP_DIR to a directory on another disk than the database.
+    SKERRY_BACKUP_DIR: /backup
     # For the Users page, set MANAGE_PEOPLE=true and TOKENS_MODE=rw.
     SKERRY_MANAGE_PEOPLE: ${MANAGE_PEOPLE:-false}
     # This database is on the same machine. For one elsewhere, set sslmode=verify-full.
@@ -26,11 +28,21 @@ x-server: &server
 services:
   one:
     <<: *server
-    volumes: ['copy-one:/data', './tokens:/etc/skerry:${TOKENS_MODE:-ro}']
+    volumes:
+      [
+        'copy-one:/data',
+        '${BACKUP_DIR:-backups}:/backup',
+        './tokens:/etc/skerry:${TOKENS_MODE:-ro}',
+      ]
     ports: ['127.0.0.1:8800:8800']
   two:
     <<: *server
-    volumes: ['copy-two:/data', './tokens:/etc/skerry:${TOKENS_MODE:-ro}']
+    volumes:
+      [
+        'copy-two:/data',
+        '${BACKUP_DIR:-backups}:/backup',
+        './tokens:/etc/skerry:${TOKENS_MODE:-ro}',
+      ]
     ports: ['127.0.0.1:8801:8800']
   # It has no replica. To outlive a machine, give the servers the address of a replicated database instead.
   database:
@@ -48,4 +60,5 @@ services:
 volumes:
   copy-one:
   copy-two:
+  backups:
   database:

@@ -8,10 +8,13 @@ services:
     environment:
       SKERRY_ID: office
       SKERRY_TOKEN_FILE: /etc/skerry/tokens.json
+      SKERRY_BACKUP_DIR: /backup
       # For the Users page, set MANAGE_PEOPLE=true and TOKENS_MODE=rw.
       SKERRY_MANAGE_PEOPLE: ${MANAGE_PEOPLE:-false}
     volumes:
       - data:/data
+      # Set BACKUP_DIR to a directory on another disk.
+      - ${BACKUP_DIR:-backups}:/backup
       # The directory, not the file: a node sees a file that was replaced.
       - ./tokens:/etc/skerry:${TOKENS_MODE:-ro}
     ports:
@@ -27,3 +30,4 @@ services:
 
 volumes:
   data:
+  backups:

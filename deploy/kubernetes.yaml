@@ -74,6 +74,8 @@ spec:
             # Equal peers otherwise leave a file on one volume until somebody asks another node for it.
             - name: SKERRY_KEEP_FILES
               value: '**'
+            - name: SKERRY_BACKUP_DIR
+              value: /backup
             - name: SKERRY_TOKEN_FILE
               value: /etc/skerry/tokens.json
             - name: SKERRY_SECRET_FILE
@@ -100,6 +102,7 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: backups, mountPath: /backup }
             - { name: access, mountPath: /etc/skerry, readOnly: true }
             - { name: tmp, mountPath: /tmp }
       volumes:
@@ -115,3 +118,11 @@ spec:
         resources:
           requests:
             storage: 10Gi
+    # It holds 14 compressed copies of the data.
+    - metadata:
+        name: backups
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 50Gi

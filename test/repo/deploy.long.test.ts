@@ -35,6 +35,21 @@ test('containers are started with options that exist, and listen with tokens onl
   expect(pod.peers).toHaveLength(3)
 })
 
+test.each(['compose.yaml', 'compose.postgres.yaml', 'kubernetes.yaml'])(
+  '%s schedules backups into a volume',
+  (name) => {
+    const { SKERRY_BACKUP_DIR: dir } = variables(`deploy/${name}`)
+    expect(dir).toBe('/backup')
+    expect(read(`deploy/${name}`)).toMatch(/(\}:|mountPath: )\/backup\b/)
+  },
+)
+
+test('the unit schedules backups where it lets the node write', () => {
+  const unit = read('deploy/skerry.service')
+  const [, dir] = /^ExecStart=.* --backup-dir (\S+)/m.exec(unit)!
+  expect(unit).toContain(`\nReadWritePaths=-${dir}\n`)
+})
+
 test('clients in Kubernetes reach nodes that are ready, and nodes find each other before', () => {
   const services = read('deploy/kubernetes.yaml')
     .split('---')
