@@ -150,13 +150,13 @@ export const GUARDS = {
   },
   backups: {
     files: [
-      'src/features/backup/server/{rotation,unfinished-backups}.ts',
+      'src/features/backup/server/{empty-start,rotation,unfinished-backups}.ts',
       'src/server/backup/users.ts',
       'src/cli/admin/redis/{move,source}.ts',
     ],
     tests: [
       'test/cli/{rotation,encrypted-backup}.test.ts',
-      'test/features/backup/users.test.ts',
+      'test/features/backup/{defaults,users}.test.ts',
       'test/cli/redis/move.test.ts',
     ],
   },

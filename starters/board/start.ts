@@ -22,7 +22,7 @@ const node = await createServer({
   tokenFile,
   managePeople: true,
   app: 'dist',
-  backup: { dir: 'backups', every: '1d', keep: 14, withUsers: true },
+  backup: { dir: 'backups', every: '1d', keep: 14 },
 })
 if (isFirstStart) await addSamples(node)
 await serve(node)

@@ -47,7 +47,6 @@ export function productionSettings(roles: object) {
       every: BACKUP_EVERY || '1d',
       keep: Number(BACKUP_KEEP || 14),
       encryptTo: BACKUP_KEY ? [BACKUP_KEY] : undefined,
-      withUsers: true,
     },
   } satisfies ServerOptions
   return { url, options }

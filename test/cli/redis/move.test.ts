@@ -128,12 +128,12 @@ test.each([
   expect(stderr).toContain('SKERRY_OPTION_INVALID')
 })
 
-test('a store does not move to a default directory, which its node may not read', async () => {
-  const { url } = await frozen()
-  // Without its name, this store would not be copied into the working directory even if the check were gone.
-  const { code, stderr } = await run(['restore', url])
-  expect(code).toBe(2)
-  expect(stderr).toContain("needs '--data <dir>'")
+test('a store moves into the directory of SKERRY_DATA', async () => {
+  const SKERRY_DATA = scratchDir()
+  writeFileSync(`${SKERRY_DATA}/letter`, '')
+  const { stderr } = await run(['restore', (await frozen()).url], { SKERRY_DATA })
+  expect(stderr).toMatch(/^SKERRY_DIR_NOT_EMPTY: /)
+  expect(stderr).toContain(SKERRY_DATA)
 })
 
 test('the earlier epochs of a store are read with their runs, and a newer format is refused', () => {
