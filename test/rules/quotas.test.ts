@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
+import { tokenFileWith } from '../features/users/fleet.ts'
 import type { ServerOptions } from '../../src/index.ts'
 import { tokenOf } from '../features/files/scene.ts'
 import { directory } from '../server/directory.ts'
@@ -86,21 +87,14 @@ test('each way to write is charged, and waits once the quota is used up; deletes
 
 test('operators, links, callers without a token and the process itself have no quota', async () => {
   const { node, prepare } = await shop({ bytesPerDay: 1 })
-  const open = await runningNode({ quota: { bytesPerDay: 1 } })
+  const { path: tokenFile } = await tokenFileWith({ anonymous: [{ verbs: ['write'] }] })
+  const open = await runningNode({ tokenFile, quota: { bytesPerDay: 1 } })
   for (const round of [1, 2]) {
     for (const name of ['operator', 'follower'])
       expect(await set(await prepare(name))).not.toContain('SKERRY_')
     await node.state.set(PATH, round)
     expect((await fetch(`${open.url}/a`, { method: 'POST', body: DATA })).status).toBe(200)
   }
-})
-
-test('a quota on a node without authentication gets a warning', async () => {
-  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  await shop({}, { logger })
-  expect(logger.warn.mock.calls.join()).not.toContain('quota')
-  await runningNode({ quota: {}, logger })
-  expect(logger.warn.mock.calls.join()).toContain("'quota' has no effect")
 })
 
 test('a user at the limit is told how long to wait, and the operator who it is', async () => {

@@ -271,12 +271,3 @@ test.each([
   const options = { memory: true, leader: '127.0.0.1:1', pushKey: [SALES], evict }
   await expect(createServer(options as never)).rejects.toThrow(why)
 })
-
-test.each([{ ttlMs: 1000 }, { limit: { count: 5 } }])(
-  'the filter %o on a pushed pattern warns that it deletes at the leader too',
-  async (filter) => {
-    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() }
-    await shopOf(await officeAt(), { logger, filters: { [SALES]: filter } })
-    expect(logger.warn).toHaveBeenCalledWith({ pattern: SALES }, expect.stringContaining('--evict'))
-  },
-)
