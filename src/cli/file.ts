@@ -1,5 +1,5 @@
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
-import { refuseTilde } from '../server/options/kinds.ts'
+import { refuseTilde } from '../core/tilde.ts'
 
 /** Wraps a file system error in SKERRY_FILE_FAILED; a SkerryError passes unchanged. */
 export function fileFailure(file: string, error: unknown): SkerryError {

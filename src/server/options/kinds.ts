@@ -1,6 +1,7 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { type Removed, removedError } from '../../core/removed.ts'
 import { assertKey } from '../../core/path.ts'
+import { refuseTilde } from '../../core/tilde.ts'
 import { isRecord } from '../../core/value.ts'
 
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
@@ -96,14 +97,6 @@ export function oneOf<const T extends string>(placeholder: string, all: readonly
 
 export const file = text('<file>', 'the path of a file')
 const anyDirectory = text('<dir>', 'the path of a directory')
-
-const TILDE =
-  "only a shell expands '~'; write the path in full, or begin it with ./~ for a directory of that name"
-
-/** @throws SKERRY_OPTION_INVALID if no shell has expanded a leading `~`, which would create a directory of that name */
-export function refuseTilde(name: string, path: string): string {
-  return path.startsWith('~') ? invalid(name, path, TILDE) : path
-}
 
 export const directory: typeof anyDirectory = {
   ...anyDirectory,
