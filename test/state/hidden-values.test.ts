@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import type { Filter } from '../../src/index.ts'
 import { code, scene } from './scene.ts'
 
@@ -37,6 +38,30 @@ test('a set of what was read keeps hidden and masked values, and stores no compu
     title: 'Sign',
     card: { brand: 'Amex', number: '4111' },
   })
+})
+
+test('a set keeps a default of the read filter that the schema demands, and drops a stale computed field', async () => {
+  const order: Filter<{ n: number }> = {
+    schema: z.object({ n: z.int(), lang: z.string() }),
+    read: (_, { data }) => ({ data: { lang: 'en', ...data, twice: data.n * 2 } }),
+  }
+  const { values, take, store } = await scene({ filters: { order } })
+  await take('order', 1n, '{"n":1}')
+  await expect(values.set('order', { n: 1, lang: 5 })).rejects.toThrow("'/lang' is refused")
+  await expect(values.patch('order', { lang: 'no', twice: 8 })).rejects.toThrow("'/twice'")
+  await values.set('order', { n: 3, lang: 'en', twice: 4 })
+  expect((await store.read('order'))!.data).toBe('{"n":3,"lang":"en"}')
+})
+
+test('a set keeps a default of the read filter that the write filter needs', async () => {
+  const order: Filter<{ tags: string[] }> = {
+    write: (_, { tags }) => (tags.length > 5 ? false : undefined),
+    read: (_, { data }) => ({ data: { ...data, tags: data.tags ?? [] } }),
+  }
+  const { values, take, store } = await scene({ filters: { order } })
+  await take('order', 1n, '{}')
+  await values.set('order', { tags: [] })
+  expect((await store.read('order'))!.data).toBe('{"tags":[]}')
 })
 
 test('a patch that repeats a mask keeps the value', async () => {

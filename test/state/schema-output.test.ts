@@ -28,6 +28,37 @@ test('the output of a schema is stored, and other values keep their digits', asy
   )
 })
 
+test('a long integer that the schema coerces keeps its digits', async () => {
+  const { state } = await open(z.object({ id: z.coerce.bigint(), code: z.coerce.string() }))
+  await state.set('stops/1', '{"id":12345678901234567891,"code":12345678901234567892}')
+  expect((await state.get('stops/1'))!.data).toBe(
+    '{"id":12345678901234567891,"code":"12345678901234567892"}',
+  )
+})
+
+test('a field that the schema turns into undefined is left out', async () => {
+  const mail = z.preprocess((text) => text || undefined, z.email().optional())
+  const { state, values, read, env } = await open(z.object({ mail, copy: mail }))
+  await values.set('stops/1', { mail: 'ada@example.com', copy: '' })
+  expect(await read()).toEqual({ mail: 'ada@example.com' })
+  env.stepClock(1000)
+  const data = '{"mail":""}'
+  await state.deliver(DEVICE, [{ kind: 'patch', path: 'stops/1', data, stamp: env.now() }])
+  expect(await read()).toEqual({})
+})
+
+test('the elements of an array get their defaults from a patch that changes it', async () => {
+  const pets = z.array(z.object({ name: z.string(), legs: z.int().default(4) }))
+  const { values, read } = await open(PROFILE.extend({ pets }), {
+    name: 'Ada',
+    pets: [{ name: 'Rex' }],
+  })
+  await values.patch('stops/1', { name: 'Eve' })
+  expect(await read()).toEqual({ name: 'Eve', pets: [{ name: 'Rex' }] })
+  await values.patch('stops/1', { pets: [{ name: 'Tom' }] })
+  expect(await read()).toEqual({ name: 'Eve', pets: [{ name: 'Tom', legs: 4 }] })
+})
+
 test('each kind of write is refused for a field that the schema drops', async () => {
   const { state, values, read, env } = await open(PROFILE, { name: 'Ada' })
   const data = { name: 'Ada', role: 'admin', pets: [{ name: 'Rex', legs: 4 }] }

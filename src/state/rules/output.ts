@@ -14,6 +14,10 @@ export type Field = readonly (string | number)[]
 export interface Converted {
   readonly input: unknown
   readonly output: unknown
+  /** The output before it became JSON. */
+  readonly raw?: unknown
+  /** True if the schema has turned this field into undefined, as for an empty input of a form. */
+  readonly isCleared?: boolean
 }
 
 export interface OutputOptions {
@@ -50,17 +54,24 @@ export class OutputPrinter {
     const { input, output } = written
     if (isEqual(input, output)) return text
     if (isRecord(input) && isRecord(output)) return this.#printFields(text!, written, stored, field)
+    if (typeof written.raw === 'bigint' && Number(written.raw) === input) return text
     const isUnchanged = isEqual(input, stored.input)
     if (output === undefined) {
-      if (!isUnchanged && !this.#isOfMigration(field)) this.dropped.push(field)
+      if (isUnchanged) return text
+      if (written.isCleared) return undefined
+      if (!this.#isOfMigration(field)) this.dropped.push(field)
       return text
     }
     // If the schema left the stored value alone, it now computes another one from the fields that have changed.
     const isComputed = stored.output !== undefined && isEqual(stored.input, stored.output)
-    if (isUnchanged && !isComputed && (text !== undefined || this.#isPatch)) return text
+    // An array is written as a whole, so a default within it overrules no other edit.
+    const addsDefault = !this.#isPatch || field.some((name) => typeof name === 'number')
+    if (isUnchanged && !isComputed && (text !== undefined || !addsDefault)) return text
     if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
       return this.#printElements(text!, written, stored, field)
-    return JSON.stringify(output)
+    // The schema has seen a long integer rounded.
+    const isDigits = typeof input === 'number' && output === String(input) && /^-?\d+$/.test(text!)
+    return JSON.stringify(isDigits ? text : output)
   }
 
   #printFields(text: string, written: Converted, stored: Converted, outer: Field): string {
@@ -70,7 +81,8 @@ export class OutputPrinter {
       const own = fields.get(name)
       const printed = this.print(own, pick(written, name), pick(stored, name), [...outer, name])
       if (printed === own) continue
-      fields.set(name, printed!)
+      if (printed === undefined) fields.delete(name)
+      else fields.set(name, printed)
       isChanged = true
     }
     return isChanged ? joinFields(fields) : text
@@ -99,8 +111,9 @@ export class OutputPrinter {
   }
 }
 
-function pick({ input, output }: Converted, name: string | number): Converted {
+function pick({ input, output, raw }: Converted, name: string | number): Converted {
   const read = (outer: unknown) =>
     isObject(outer) && Object.hasOwn(outer, name) ? outer[name] : undefined
-  return { input: read(input), output: read(output) }
+  const isCleared = isObject(raw) && Object.hasOwn(raw, name) && raw[name] === undefined
+  return { input: read(input), output: read(output), raw: read(raw), isCleared }
 }

@@ -125,7 +125,7 @@ export class Schema {
     const input: unknown = JSON.parse(text)
     if (isEqual(input, output)) return text
     const printer = new OutputPrinter(options)
-    const written = { input: normalize(input), output: normalize(output) }
+    const written = { input: normalize(input), output: normalize(output), raw: output }
     const printed = printer.print(text, written, this.#convertStored(options.stored))
     if (written.output === undefined) return undefined
     const sent = omitFiltered(printer.dropped, input, options.unfiltered)
@@ -171,6 +171,7 @@ function blameFields(fields: readonly Field[]): Violation {
   return {
     fault: `${fieldAt(field.map(stepTo).join(''))} is not allowed`,
     field,
+    isOfDropped: true,
     issues: () => fields.map((path) => ({ path, message: 'is not allowed' })),
   }
 }

@@ -14,6 +14,8 @@ export interface Violation {
   readonly fault: string
   /** The field of that problem. */
   readonly field: Field
+  /** True if the problems are fields that a Standard Schema drops. */
+  readonly isOfDropped?: boolean
   /** Finds the problems, which may take a second pass. */
   issues(): readonly StandardIssue[]
 }
@@ -41,6 +43,10 @@ export function schemaError(path: string, checked: string, violation: Violation)
   const error = skerryError('SCHEMA_VIOLATED', path, violation.fault)
   violations.set(error, { path, violation, checked })
   return error
+}
+
+export function findViolation(error: SkerryError): Violation | undefined {
+  return violations.get(error)?.violation
 }
 
 /**

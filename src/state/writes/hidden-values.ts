@@ -1,8 +1,10 @@
-import { skerryError } from '../../core/errors.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isEqual } from '../../core/isolated.ts'
+import { keysOf } from '../../core/issues.ts'
 import { fieldsIn, isSameJson, joinFields, jsonKind } from '../../core/json.ts'
 import { FieldTree, keyOf } from '../../core/merge/merge.ts'
 import { isObject, isRecord } from '../../core/value.ts'
+import { findViolation } from '../rules/violation.ts'
 
 // A caller who writes back what read filters have shown does not mean to erase what they hide or mask.
 
@@ -24,9 +26,19 @@ export interface MaskedWrite {
   readonly show: (data: string) => string | undefined
   /** Applies the write filter. */
   readonly filter: (data: string) => string
+  /** Throws if the write filter or the schema refuses the data. */
+  readonly check: (data: string) => void
 }
 
 type Field = readonly string[]
+
+/** A field of a set that read filters show, although it is not stored: a computed value, or a default. */
+interface Added {
+  readonly field: Field
+  readonly written: string
+  /** True if the set has the value that is shown. */
+  readonly isRepeated: boolean
+}
 
 /**
  * Returns the data of a set or a merge patch, with the stored value wherever it repeats what read filters show.
@@ -34,6 +46,7 @@ type Field = readonly string[]
  */
 export function keepHidden(write: MaskedWrite, entry: Texts): string {
   const masked: Field[] = []
+  const added: Added[] = []
   function keep(texts: Texts, field: Field): string | undefined {
     const { stored, shown, written, former } = texts
     const isPlain = written === stored || written === undefined || stored === undefined
@@ -47,15 +60,52 @@ export function keepHidden(write: MaskedWrite, entry: Texts): string {
       }
       return joinFields(kept)
     }
-    if (!isSame(shown, written)) {
+    const isRepeated = isSame(shown, written)
+    if (stored === undefined && written !== undefined) added.push({ field, written, isRepeated })
+    if (!isRepeated) {
       assertArrayKept(write.path, texts, field)
       return written
     }
     if (!isPlain) masked.push(field)
     return former
   }
-  const kept = keep(entry, [])!
+  const kept = settleAdded(write, added, keep(entry, [])!)
   return masked.length > 0 ? resendEncoded(write, masked, kept, entry.written!) : kept
+}
+
+/**
+ * Puts back a repeated field that the rules demand, such as a default for older entries. Leaves out a changed one that
+ * the schema does not declare, such as a total that the caller has read before its last write.
+ */
+function settleAdded(write: MaskedWrite, added: readonly Added[], kept: string): string {
+  if (added.length === 0) return kept
+  const blamed = findBlamed(write, added, kept)
+  if (blamed.length === 0) return kept
+  const result = new FieldTree(kept)
+  for (const { field, written, isRepeated } of blamed)
+    result.set(joinKey(field), isRepeated ? written : undefined)
+  const others = added.filter((each) => !blamed.includes(each))
+  return settleAdded(write, others, result.text)
+}
+
+function findBlamed(write: MaskedWrite, added: readonly Added[], kept: string): Added[] {
+  try {
+    write.check(kept)
+    return []
+  } catch (error) {
+    // If the write is still refused, the caller learns of it when the rules run on the result.
+    if (!(error instanceof SkerryError)) throw error
+    const violation = findViolation(error)
+    if (violation === undefined) return added.filter(({ isRepeated }) => isRepeated)
+    const keys = new Set(violation.issues().map(({ path }) => joinKey(keysOf(path))))
+    return added.filter(
+      ({ field, isRepeated }) => (isRepeated || violation.isOfDropped) && keys.has(joinKey(field)),
+    )
+  }
+}
+
+function joinKey(field: readonly PropertyKey[]): string {
+  return field.map((name) => keyOf(String(name))).join('\n')
 }
 
 /** A write filter that encodes a value for the read filter to decode must not get the stored value, but the caller's. */
@@ -70,7 +120,7 @@ function resendEncoded(write: MaskedWrite, masked: Field[], kept: string, writte
   const shownFields = new FieldTree(shown)
   const writtenFields = new FieldTree(written)
   for (const field of masked) {
-    const key = field.map((name) => keyOf(name)).join('\n')
+    const key = joinKey(field)
     const sent = writtenFields.get(key)
     if (!isSame(filteredFields.get(key), result.get(key)) && !isSame(shownFields.get(key), sent))
       result.set(key, sent)
