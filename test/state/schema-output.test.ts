@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineAction } from '../../src/client/action.ts'
 import type { Filter } from '../../src/index.ts'
-import { migrate, STATUS } from '../features/migrations/scene.ts'
+import { migrate, STATUS, STREET } from '../features/migrations/scene.ts'
 import { code, scene } from './scene.ts'
 
 const DEVICE = 'a'.repeat(32)
@@ -136,6 +136,14 @@ test('the fields of a migration need no declaration', async () => {
   await node.values.set('stops/1', { done: false })
   await node.values.patch('stops/1', { status: 'delivered' })
   expect(await node.read()).toMatchObject({ done: true, status: 'delivered' })
+})
+
+test('an object that holds only a field of a migration needs no declaration', async () => {
+  const node = await open(z.object({ address: z.string() }))
+  migrate(node, [STREET])
+  await node.values.set('stops/1', { address: 'Quay' })
+  await expect(node.values.patch('stops/1', { place: { role: 1 } })).rejects.toThrow("'/place'")
+  expect(await node.read()).toMatchObject({ address: 'Quay', place: { street: 'Quay' } })
 })
 
 test('a field that the write filter sets needs no declaration', async () => {

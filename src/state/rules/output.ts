@@ -59,7 +59,7 @@ export class OutputPrinter {
     if (output === undefined) {
       if (isUnchanged) return text
       if (written.isCleared) return undefined
-      if (!this.#isOfMigration(field)) this.dropped.push(field)
+      if (!this.#isOfMigration(field, input)) this.dropped.push(field)
       return text
     }
     // If the schema left the stored value alone, it now computes another one from the fields that have changed.
@@ -105,9 +105,16 @@ export class OutputPrinter {
     return `[${printed.join()}]`
   }
 
-  #isOfMigration(field: Field): boolean {
+  /** True for a field of the migration, and for an object that holds nothing else. */
+  #isOfMigration(field: Field, value: unknown): boolean {
     const key = field.map((name) => keyOf(String(name))).join('\n')
-    return this.#migrated.has(key) || (field.length === 1 && key.startsWith(CHECKSUM_PREFIX))
+    if (this.#migrated.has(key) || (field.length === 1 && key.startsWith(CHECKSUM_PREFIX)))
+      return true
+    return (
+      isRecord(value) &&
+      [...this.#migrated].some((migrated) => migrated?.startsWith(`${key}\n`)) &&
+      Object.keys(value).every((name) => this.#isOfMigration([...field, name], value[name]))
+    )
   }
 }
 
