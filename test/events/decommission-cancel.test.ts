@@ -19,10 +19,10 @@ test.each([
   const control = nodeControl(flags)
   const cancelling: ClusterControl = {
     ...control,
-    [step]: async (id: string) => {
+    [step]: async (id: string, force?: boolean) => {
       await b.events.cancelDecommission()
       await b.events.put(generateKey(), 'only on b')
-      return control[step](id)
+      return control[step](id, force)
     },
   }
   await expect(decommission(cancelling, flags, 'b')).rejects.toThrow(why)

@@ -85,7 +85,7 @@ test('retire keeps a node with the only replicas, and leave and drain warn', asy
   const kept = await skerry(host, 'retire o')
   expect(kept.code).toBe(1)
   expect(kept.stdout).toContain('only copy of 30 events (skerry cluster decommission o hands them')
-  for (const verb of ['drain', 'leave']) {
+  for (const verb of ['drain', 'leave --force']) {
     const { code, stderr } = await skerry(host, `cluster ${verb} o`)
     expect([code, stderr]).toEqual([0, expect.stringMatching(/^warning: .*events.*decommission o/)])
   }

@@ -51,9 +51,13 @@ export function addCluster(program: Command): void {
     .option('--region <region>', 'the region of the member')
     .option('--weight <number>', 'its share of the work compared with others', Number)
     .action(act((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
-  add('leave [id]', 'remove a member, by default the node asked').action(
-    act(async (control, flags, id) => printChange(flags, 'left', await control.leave(id))),
-  )
+  add('leave [id]', 'remove a member, by default the node asked')
+    .option('--force', 'also if it still runs and keeps events, whose replicas are then given up')
+    .action(
+      act(async (control, flags: ClusterFlags & { force?: true }, id) =>
+        printChange(flags, 'left', await control.leave(id, flags.force)),
+      ),
+    )
   add('drain [id]', 'move all work away from a member, by default the node asked').action(
     act(async (control, flags, id) => printChange(flags, 'drained', await control.drain(id))),
   )

@@ -25,7 +25,8 @@ export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
   /** Adds a member. Without `member`, the contacted node itself rejoins. */
   join(member?: Joining): Promise<{ readonly id: string }>
-  leave(id: string | undefined): Promise<Changed>
+  /** @param force true also removes a running member that keeps events */
+  leave(id: string | undefined, force?: boolean): Promise<Changed>
   drain(id: string | undefined): Promise<Changed>
   owner(key: string, count: number): Promise<Ownership>
   keys(id: string): Promise<readonly string[]>
@@ -52,7 +53,7 @@ export function nodeControl(flags: RemoteFlags): ClusterControl {
     nodeId: async () => (await get<{ id?: string }>('')).id,
     members: () => get('/members'),
     join: (member) => post('/join', member),
-    leave: (id) => post('/leave', named(id)),
+    leave: (id, force) => post('/leave', force ? { id, force } : named(id)),
     drain: (id) => post('/drain', named(id)),
     owner: (key, count) => get('/owner', { key, n: String(count) }),
     keys: async (id) => (await get<{ keys: string[] }>('/keys', { id })).keys,

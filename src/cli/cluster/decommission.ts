@@ -31,7 +31,7 @@ export async function decommission(
     await control.drain(id)
     // A drain may take long. If the decommission was cancelled meanwhile, the member has new events.
     report = await untilVerified(ask, id, 'GET')
-    await control.leave(id)
+    await control.leave(id, true)
   }
   if ((await ask('GET')).phase !== 'verified') {
     const why = `it has restarted, or the decommission was cancelled, just as it left; run 'skerry cluster join' at ${id}`

@@ -1,5 +1,6 @@
 import { type Cluster, type MemberInput, createCluster } from '../../cluster.ts'
 import { EVENT_WARNINGS } from '../../cluster/event-warnings.ts'
+import { assertMayLeave } from '../../cluster/leave-check.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { ClusterControl } from './control.ts'
 
@@ -32,7 +33,8 @@ export async function registryControl(
     nodeId: async () => undefined,
     members: async () => cluster.status().members,
     join: async (member) => cluster.join({ ...member, id: named(member?.id) } as MemberInput),
-    leave: async (id) => {
+    leave: async (id, force) => {
+      if (!force) await assertMayLeave(cluster, named(id), false)
       await cluster.leave(named(id))
       return changed('leave', named(id))
     },

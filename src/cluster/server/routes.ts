@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
 import { REGISTRY_PATH } from '../registry/remote.ts'
 import { EVENT_WARNINGS } from '../event-warnings.ts'
+import { assertMayLeave } from '../leave-check.ts'
 import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { scanData, scanJson } from '../../core/json-scan.ts'
@@ -33,7 +34,10 @@ export const operations: Record<string, Operation> = {
     answers: { 200: NDJSON },
   },
   'POST /_skerry/cluster/join': act('Adds a member.'),
-  'POST /_skerry/cluster/leave': { ...act('Removes a member.'), query: ['id'] },
+  'POST /_skerry/cluster/leave': {
+    ...act('Removes a member. One that runs and keeps events needs `"force": true` in the body.'),
+    query: ['id'],
+  },
   'POST /_skerry/cluster/drain': { ...act('Moves all work off a member.'), query: ['id'] },
   'POST /_skerry/cluster/reset': {
     ...act('Clears the failed health checks of a member.'),
@@ -86,7 +90,8 @@ function parseBody(body: string, isUnlimited: boolean): unknown {
 function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents: boolean): void {
   const idIn = ({ body, query }: FastifyRequest): string => {
     const ownId = membership.uncheckedCluster.options.id
-    const sources = [fieldsOf(body ?? {}), query as Query]
+    const { force: _, ...fields } = fieldsOf(body ?? {})
+    const sources = [fields, query as Query]
     return textOf(memberAsked(sources, ownId), 'id')
   }
   app.post<{ Body: unknown }>('/_skerry/cluster/join', async (request): Promise<Member> => {
@@ -108,6 +113,8 @@ function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents:
   for (const [verb, change] of Object.entries(verbs)) {
     app.post<{ Body: unknown }>(`/_skerry/cluster/${verb}`, async (request) => {
       const id = idIn(request)
+      if (verb === 'leave' && fieldsOf(request.body ?? {})['force'] !== true)
+        await assertMayLeave(membership.cluster, id, keepsEvents)
       await change(id)
       const isWarned = keepsEvents && (verb === 'leave' || verb === 'drain')
       return { id, ...(isWarned && { warning: EVENT_WARNINGS[verb](id) }) }

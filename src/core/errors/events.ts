@@ -100,6 +100,11 @@ export const eventErrors = {
     status: 409,
     message: (id: string, why: string) => `'${excerpt(id)}' can't be decommissioned: ${why}`,
   },
+  EVENTS_LEAVE_REFUSED: {
+    status: 409,
+    message: (id: string) =>
+      `'${excerpt(id)}' still runs, and may have the only replicas of events; run 'skerry cluster decommission ${excerpt(id)}', or give them up by --force (in a request, "force": true)`,
+  },
   EVENTS_DECOMMISSION_INCOMPLETE: {
     status: 503,
     message: (id: string, why: string) =>
