@@ -117,19 +117,16 @@ test.for([
 })
 
 test.for(['', '/batch'])(
-  'POST /_skerry/events%s warns once of an Idempotency-Key without an event key, and never refuses it',
+  'POST /_skerry/events%s refuses an Idempotency-Key if an event lacks its key',
   async (target) => {
-    const warn = vi.fn()
-    const logger = { info() {}, warn, error() {} }
-    const node = await runningNode({ events, logger })
+    const node = await runningNode({ events })
     const headers = { 'idempotency-key': 'receipt-1042' }
-    const warnings = () => warn.mock.calls.filter(([, text]) => /Idempotency/.test(`${text}`))
     const key = generateKey()
-    await post(node, target || `?key=${key}`, [{ key, event: 1 }], headers)
-    await post(node, target, [{ event: 1 }])
-    expect(warnings()).toEqual([])
-    for (const event of [2, 3])
-      expect((await post(node, target, [{ event }], headers)).status).toBe(201)
-    expect(warnings()).toHaveLength(1)
+    const refused = await post(node, target, [{ key, event: 1 }, { event: 2 }], headers)
+    expect(refused.status).toBe(400)
+    expect((await node.events.scan().next()).done).toBe(true)
+    const keyed = await post(node, target || `?key=${key}`, [{ key, event: 1 }], headers)
+    expect(keyed.status).toBe(201)
+    expect((await post(node, target, [{ event: 1 }])).status).toBe(201)
   },
 )

@@ -15,7 +15,6 @@ const EVENTS_IN_TURN = 1000
 export interface BatchOptions {
   readonly coordinator: Coordinator
   readonly generateKey: KeyGenerator
-  readonly warn: (message: string) => void
 }
 
 /**
@@ -24,7 +23,7 @@ export interface BatchOptions {
  * events, and marks those that no retry can store.
  */
 export function batchRoute(app: FastifyInstance, options: BatchOptions): void {
-  const { coordinator, warn } = options
+  const { coordinator } = options
   const bodyLimit = BATCH_CHARACTERS_MAX
   app.post<{ Querystring: { level?: string }; Body: string }>(
     '/batch',
@@ -34,7 +33,7 @@ export function batchRoute(app: FastifyInstance, options: BatchOptions): void {
       if (level !== undefined && !isCommitLevel(level)) {
         throw skerryError('EVENTS_LEVEL_INVALID', level)
       }
-      const generateKey = keyGeneratorFor(request, options.generateKey, warn)
+      const generateKey = keyGeneratorFor(request, options.generateKey)
       const events = readBatch(request.body ?? '', generateKey)
       const results = await putInTurns(coordinator, events, level)
       const keys = events.map(({ key }) => key)

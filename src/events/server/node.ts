@@ -95,10 +95,6 @@ export class EventNode {
     this.coordinator.on('consumerMissed', (consumer, events) => {
       logger.error({ consumer, events }, 'events expired before a consumer had read them')
     })
-    this.coordinator.on('consumerDuplicate', (consumer, peer) => {
-      const message = `the consumer '${consumer}' also runs on ${peer}, so each event is handled on both nodes: unless that is intended, keep it only on the node that ran it first`
-      warnOperator(logger, { consumer, peer }, message)
-    })
     this.coordinator.on('consumerReplay', (consumer, key) => {
       const message =
         `the consumer '${consumer}' has no saved progress on this node, and starts at the oldest event, ${key}. ` +
@@ -140,8 +136,7 @@ export class EventNode {
 
   routes(app: FastifyInstance, streams: Streams): void {
     const { coordinator, log } = this
-    const warn = (message: string) => warnOperator(this.#parts.logger, {}, message)
-    eventRoutes(app, { coordinator, log, generateKey: this.#generateKey, warn })
+    eventRoutes(app, { coordinator, log, generateKey: this.#generateKey })
     app.get<{ Querystring: TailQuery }>('/_skerry/events/tail', async (request, reply) => {
       await refuseRepeats(request)
       const { env, logger } = this.#parts

@@ -18,19 +18,17 @@ export const PUBLISHERS: Access = ({ principal }) => {
   return [...OPERATORS]
 }
 
-const IGNORED_HEADER =
-  "events ignore the header 'Idempotency-Key', so a retry stores them twice; give each event its own 'key'"
+const KEY_MISSING =
+  "the header 'Idempotency-Key' can't keep a retry from storing an event twice; give each event its own 'key'"
 
-/** Returns the generator for a request's events without a key. It warns if the caller relies on `Idempotency-Key`. */
+/** Returns the generator for a request's events without a key. It throws if the caller relies on `Idempotency-Key`. */
 export function keyGeneratorFor(
   { headers }: FastifyRequest,
   generateKey: KeyGenerator,
-  warn: (message: string) => void,
 ): KeyGenerator {
   if (idempotencyKeyOf(headers) === undefined) return generateKey
   return () => {
-    warn(IGNORED_HEADER)
-    return generateKey()
+    throw skerryError('REQUEST_INVALID', KEY_MISSING)
   }
 }
 

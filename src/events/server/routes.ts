@@ -5,8 +5,6 @@ import { MEMBERS_HEADER } from '../../core/headers.ts'
 import { scanData } from '../../core/json-scan.ts'
 import { describeUnknownOption } from '../../core/mistakes/options.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
-import { warningOnce } from '../../core/warning-once.ts'
-import { warnProcess } from '../../server/log.ts'
 import { findUnknown } from '../../core/mistakes/narrowing.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import { type Coordinator, SCAN_OPTIONS } from '../coordinator.ts'
@@ -31,8 +29,6 @@ export interface EventRoutesOptions {
   readonly coordinator: Coordinator
   readonly log: EventLog
   readonly generateKey: KeyGenerator
-  /** Gets each warning about a request once. Default: a process warning. */
-  readonly warn?: ((message: string) => void) | undefined
 }
 
 const LATEST_EVENTS = 10
@@ -82,10 +78,9 @@ type Query = Readonly<Record<string, string | undefined>>
 
 function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   const { coordinator, generateKey } = options
-  const warn = warningOnce(options.warn ?? warnProcess)
   const config = { access: PUBLISHERS }
   app.post<{ Querystring: Query; Body: string }>('/', { config }, async (request, reply) => {
-    const { level, key = keyGeneratorFor(request, generateKey, warn)() } = request.query
+    const { level, key = keyGeneratorFor(request, generateKey)() } = request.query
     if (level !== undefined && !isCommitLevel(level))
       throw skerryError('EVENTS_LEVEL_INVALID', level)
     const text = readEvent(request.body ?? '')
@@ -95,7 +90,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
     const { replicas, hinted } = redactedResult(request, result)
     return reply.code(201).send({ key, replicas, hinted })
   })
-  batchRoute(app, { coordinator, generateKey, warn })
+  batchRoute(app, { coordinator, generateKey })
   app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
     const { key } = request.params
     const text = await coordinator.getText(key, callerOf(reply))
