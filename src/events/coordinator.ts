@@ -75,6 +75,7 @@ const CONSUME_OPTIONS = [
   'pollMs',
   'lateMs',
   'worker',
+  'perNode',
   'by',
   'deadLetter',
   'keepDeadLetters',
@@ -132,7 +133,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     peers.setLeaving(id, store?.isLeaving === true)
     const heard = (id: string, page: ReplicaPage) => {
       this.#conditions.note(id, page)
-      this.#consumers.notePeer(id, page.consumers ?? [])
+      this.#consumers.notePeer(id, page)
     }
     const nodes =
       store && transport && new Nodes({ options: this.#options, store, transport, peers, heard })
@@ -179,6 +180,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       })
     this.#retention = this.#retentionOf(storage, nodes)
     this.#consumers = new Consumers({
+      id,
       env: this.#options.env,
       records: new Records(this.#options.engine ?? new MemoryEngine(), 'consumers/'),
       database,

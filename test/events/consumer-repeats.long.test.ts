@@ -6,20 +6,18 @@ import { FAST, pair, skerry } from './consumer-pair.ts'
 const alsoOn = ({ events }: Server) => events.status().consumers?.flatMap((one) => one.alsoOn ?? [])
 
 test.for(['consumer', 'node'])(
-  'one name on two nodes warns before the first repeat, and shows as `alsoOn` until one %s stops',
+  'a consumer that is `perNode` handles all events on each node, and shows as `alsoOn` until one %s stops',
   async (what) => {
-    const { a, b, count } = await pair()
-    for (const name of ['billing', 'mail']) a.events.consume(name, vi.fn(), FAST)
-    const handler = vi.fn(() => count(`'billing' also runs on a`))
-    const second = b.events.consume('billing', handler, FAST)
-    await until(() => handler.mock.calls.length > 0 && alsoOn(a)?.length === 1)
-    expect(handler).toHaveReturnedWith(1)
-    // A program may want every event on each node, so this is no finding.
+    const { a, b } = await pair()
+    const options = { ...FAST, perNode: true }
+    const handler = vi.fn()
+    a.events.consume('billing', handler, options)
+    const second = b.events.consume('billing', handler, options)
+    await until(() => handler.mock.calls.length === 2 && alsoOn(a)?.length === 1)
     expect((await skerry(a, 'status --check')).stdout).not.toContain('billing')
-    expect(alsoOn(b)).toEqual(['a'])
+    await expect.poll(() => alsoOn(b)).toEqual(['a'])
     await (what === 'node' ? b : second).close()
     await until(() => alsoOn(a)?.length === 0)
-    expect(count('also runs')).toBe(2)
   },
 )
 

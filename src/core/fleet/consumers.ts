@@ -5,6 +5,7 @@ interface ConsumerLag {
   readonly lagMs: number
   readonly stuck?: object
   readonly stalled?: object
+  readonly waiting?: { readonly node?: string }
   readonly deadLetters?: number
   readonly openDeadLetters?: number
   readonly lastFailure?: { readonly why: string; readonly agoMs: number }
@@ -47,7 +48,8 @@ export function consumerRows(id: string, known: KnownConsumers = {}): ConsumerRo
   )
 }
 
-function stateOf({ stuck, stalled, shared }: ConsumerLag): string {
+function stateOf({ stuck, stalled, shared, waiting }: ConsumerLag): string {
+  if (waiting?.node !== undefined) return `waiting for ${waiting.node}`
   if (stalled || shared?.blocked !== undefined) return 'blocked'
   return stuck ? 'stuck' : 'running'
 }

@@ -13,6 +13,7 @@ import type { ChangeSearch, ConsumerHost } from './host.ts'
 import type { ConsumeOptions } from './options.ts'
 import type { Progress } from './progress.ts'
 import { lower } from './share.ts'
+import { clearWaiting, type SoleRunner } from './sole-runner.ts'
 import { Stall } from './stall.ts'
 import type { ConsumerStop } from './stopping.ts'
 import type { UnreadEvents } from './unread.ts'
@@ -21,7 +22,9 @@ export interface ConsumerParts extends ConsumerHost, Pick<DeadLetterHost, 'queue
   readonly unread: UnreadEvents
   readonly stop: ConsumerStop
   readonly delivery: Delivery
-  /** Lists the other nodes that run a consumer of this name, and handle the same events. */
+  /** Absent if the consumer is shared, or `perNode`. */
+  readonly soleRunner: SoleRunner | undefined
+  /** Lists the other nodes that run an unshared consumer of this name. */
   alsoOn(): readonly string[]
 }
 
@@ -39,7 +42,8 @@ const INCOMPLETE_MS = 60_000
  *     loads the     reads the      reads from the position                reads what
  *     progress      backlog        on, and advances it  ◀──────────────── is new
  *
- * A step that fails is repeated after `pollMs`. A stop ends any step once its batch is done.
+ * A step that fails is repeated after `pollMs`. A stop ends any step once its batch is done. A consumer that
+ * waits for another member stays at resuming.
  */
 export class Consumer {
   readonly name: string
@@ -116,6 +120,7 @@ export class Consumer {
       name: this.name,
       lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs), nowMs - waitingMs),
       ...(shared && { shared }),
+      ...this.#host.soleRunner?.status,
       ...this.#deadLetters.status,
       ...(stuck && { stuck }),
       ...this.#stall.status,
@@ -133,9 +138,7 @@ export class Consumer {
       try {
         if (!this.#isOpen) await this.#open()
         if (this.#isClosed) break
-        await (this.#hasResumed ? this.#handleNew() : this.#resume())
-        if (this.#isLateScanDue && !this.#isClosed) await this.#scanForLate()
-        this.#hasResumed = true
+        await this.#runRound()
         this.#behindSinceMs = undefined
         this.#stall.end()
       } catch (error) {
@@ -148,11 +151,33 @@ export class Consumer {
     await this.#delivery.close()
   }
 
+  async #runRound(): Promise<void> {
+    const { soleRunner } = this.#host
+    if (soleRunner?.mustWait) this.#hasResumed = false
+    if (this.#hasResumed) await this.#handleNew()
+    else {
+      const { position } = this.#progress
+      const nowMs = wallMs(this.#host.env)
+      // An empty poll takes the marks first, so that the next one has each event that arrives during the scans.
+      await this.#handleAll({ from: position, to: position }, this.#poll)
+      if (soleRunner && !(await soleRunner.decide())) {
+        // The marks have passed events that nobody has read here.
+        this.#lateScanAt = -Infinity
+        return
+      }
+      await this.#resume(nowMs)
+    }
+    if (this.#isLateScanDue && !this.#isClosed) await this.#scanForLate()
+    this.#hasResumed = true
+  }
+
   /** Saves the position before the first read, since the next start may bring a later `from`. */
   async #open(): Promise<void> {
     const { from = '' } = this.#options
     const { countedBelow } = this.#host.unread
+    const { soleRunner, records } = this.#host
     this.#deadLetters.load()
+    await (soleRunner ? soleRunner.save() : clearWaiting(records, this.name))
     await this.#progress.open(countedBelow < from ? countedBelow : from)
     if (this.#options.from !== undefined) await this.#progress.extendTo(from)
     await this.#delivery.open()
@@ -165,11 +190,8 @@ export class Consumer {
   }
 
   /** Handles the backlog, from the newest handled key on. Earlier keys are left to the scan for late events. */
-  async #resume(): Promise<void> {
+  async #resume(nowMs: number): Promise<void> {
     const { position } = this.#progress
-    const nowMs = wallMs(this.#host.env)
-    // An empty poll takes the marks first, so that the next one has each event that arrives during the scans.
-    await this.#handleAll({ from: position, to: position }, this.#poll)
     // A handler may remember only its last key, so no other event must come before the repeat of a crash.
     await this.#handlePages(this.#readPending())
     // A key from a fast clock says nothing about how far the consumer had come.

@@ -4,6 +4,7 @@ import { sleep } from '../../core/sleep.ts'
 import { under } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
+import type { ReplicaPage } from '../peers/storage.ts'
 import { Consumer } from './consumer.ts'
 import { DeadLetterQueue } from './dead-letter-queue.ts'
 import type { ClaimedText, Delivery } from './delivery.ts'
@@ -14,6 +15,7 @@ import {
   BATCH_SIZE,
   type BatchHandler,
   type ConsumeBatchesOptions,
+  type ConsumeOptions,
   MAX_BATCH_SIZE,
 } from './options.ts'
 import { PlainDelivery, type PlainParts } from './plain-delivery.ts'
@@ -22,6 +24,7 @@ import { Progress } from './progress.ts'
 import { FIRST_RUN, notesName, parseName, type RunId, runName } from './runs.ts'
 import { Share } from './share.ts'
 import { SharedDelivery, type SharedParts } from './shared-delivery.ts'
+import { clearWaiting, SoleRunner } from './sole-runner.ts'
 import { StoppedConsumers } from './stopped.ts'
 import { ConsumerStop } from './stopping.ts'
 import {
@@ -54,6 +57,8 @@ export class Consumers {
   readonly #unshared = new Set<string>()
   /** For each running consumer, the peers that last said that they run one of its name. */
   readonly #duplicates = new Map<string, Set<string>>()
+  /** By name, since one outlasts the runs of a consumer with a URL. */
+  readonly #soleRunners = new Map<string, SoleRunner>()
 
   constructor(host: ConsumerHost) {
     this.#host = host
@@ -76,6 +81,7 @@ export class Consumers {
     if (!Number.isInteger(batchSize) || batchSize < 1 || batchSize > MAX_BATCH_SIZE) {
       throw skerryError('OPTION_INVALID', 'batchSize', batchSize, `give 1 to ${MAX_BATCH_SIZE}`)
     }
+    this.#addSoleRunner(name, options)
     const handle = (events: readonly ClaimedText[]) => handler(events.map(parsed))
     // `isOutage` is internal, and a program may pass a setting of its own under that name.
     const given = { ...options, batchSize, isOutage: undefined }
@@ -103,6 +109,7 @@ export class Consumers {
    */
   beginWithUrl(name: string, options: UrlOptions): void {
     this.#assertIdle(name)
+    this.#addSoleRunner(name, options)
     const isShared = options.worker !== undefined
     const host: UrlHost = {
       ...this.#host,
@@ -148,6 +155,10 @@ export class Consumers {
     return new DeadLetterQueue({ ...this.#host, notes: new Notes(name, store) }, name)
   }
 
+  #addSoleRunner(name: string, { worker, perNode }: ConsumeOptions): void {
+    if (!worker && !perNode) this.#soleRunners.set(name, new SoleRunner(this.#host, name))
+  }
+
   #openNotes(name: string, isShared: boolean): Notes {
     const stored = notesName(name)
     if (isShared) return new Notes(name, this.#copies.open(stored))
@@ -171,7 +182,9 @@ export class Consumers {
     const delivery = worker
       ? this.#sharedDelivery(stored, { stop, batchSize, worker }, by)
       : this.#plainDelivery(stored, { unread, batchSize, signal: stop.controller.signal })
-    const host = { ...this.#host, unread, alsoOn, stop, delivery, queue: this.#queues.get(name) }
+    const queue = this.#queues.get(name)
+    const soleRunner = this.#soleRunners.get(name)
+    const host = { ...this.#host, unread, alsoOn, stop, delivery, queue, soleRunner }
     const consumer = new Consumer(host, name, handler, options)
     this.#stops.set(consumer, stop)
     this.#running.set(stored, consumer)
@@ -180,7 +193,10 @@ export class Consumers {
     void consumer.ended.then(() => {
       this.#running.delete(stored)
       this.#unshared.delete(stored)
-      if (!this.#withUrl.has(name)) this.stopped.add(stored)
+      if (!this.#withUrl.has(name)) {
+        this.stopped.add(stored)
+        this.#soleRunners.delete(name)
+      }
       this.#stops.delete(consumer)
       this.#duplicates.delete(name)
     })
@@ -216,7 +232,10 @@ export class Consumers {
     const ofPrograms = [...this.#running.values()].filter(({ name }) => !this.#withUrl.has(name))
     return [
       ...ofPrograms.map((consumer) => consumer.status()),
-      ...Array.from(this.#withUrl.values(), (consumer) => consumer.status),
+      ...Array.from(this.#withUrl, ([name, { status }]) => ({
+        ...status,
+        ...this.#soleRunners.get(name)?.status,
+      })),
     ]
   }
 
@@ -294,6 +313,7 @@ export class Consumers {
     let hadProgress = await this.#forget(name, 'everywhere')
     for (const stored of await this.#storedNamesOf(name))
       if (stored !== name && (await this.#forget(stored, 'everywhere'))) hadProgress = true
+    await clearWaiting(this.#host.records, name)
     return hadProgress
   }
 
@@ -346,7 +366,9 @@ export class Consumers {
   /**
    * Records the consumers that a peer runs. They come with each page, so a duplicate is known before its first event.
    */
-  notePeer(peer: string, consumers: readonly ConsumerStatus[]): void {
+  notePeer(peer: string, page: Partial<ReplicaPage>): void {
+    const { consumers = [] } = page
+    for (const soleRunner of this.#soleRunners.values()) soleRunner.notePeer(peer, page)
     for (const [name, peers] of this.#duplicates) {
       // A shared consumer handles nothing twice: it waits while a member runs its name unshared.
       if (!consumers.some((one) => one.name === name && !one.shared)) peers.delete(peer)

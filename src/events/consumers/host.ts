@@ -20,6 +20,8 @@ export type ChangeSearch = (
 
 /** The coordinator, as its consumers see it. */
 export interface ConsumerHost {
+  /** The id of this node. */
+  readonly id: string
   readonly env: Env
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records

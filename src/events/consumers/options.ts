@@ -28,6 +28,11 @@ export interface ConsumeOptions {
    * events.consume('totals', total, { worker: cluster.worker(id), by: 'device' })
    */
   readonly worker?: Worker | undefined
+  /**
+   * True lets each member that runs the consumer handle all events, as for a cache of its own. Default: without
+   * `worker`, only one member handles them, and the consumers of this name on the others wait.
+   */
+  readonly perNode?: boolean | undefined
   /** With `worker`, the top-level field whose value chooses an event's member. Default: one member handles all events. */
   readonly by?: string | undefined
   /**
@@ -57,7 +62,10 @@ export const MAX_BATCH_SIZE = 10_000
  * @throws SKERRY_CALL_MISTAKEN, SKERRY_OPTION_INVALID
  */
 export function checkDelivery(options: ConsumeOptions): void {
-  const { by, maxAttempts, worker, deadLetter, keepDeadLetters } = options
+  const { by, maxAttempts, worker, deadLetter, keepDeadLetters, perNode = false } = options
+  if (typeof perNode !== 'boolean') refuseMistake("'perNode' must be true or false")
+  if (perNode && worker)
+    refuseMistake("a consumer with 'worker' is shared, so it can't be 'perNode'")
   if (keepDeadLetters && keepDeadLetters !== true)
     refuseMistake("'keepDeadLetters' must be true or false")
   if (worker !== undefined && typeof worker?.countUnattendedKeys !== 'function')

@@ -7,6 +7,7 @@ import { lastDeadLetterOf } from './dead-letters.ts'
 import { hasNotes, localNoteStore, Notes } from './notes.ts'
 import { Progress } from './progress.ts'
 import { latestRuns, notesName, parseName } from './runs.ts'
+import { readWaiting } from './sole-runner.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
 import { namesWithProgress } from './unread.ts'
 
@@ -56,6 +57,7 @@ export class StoppedConsumers {
       return {
         name,
         lagMs,
+        ...readWaiting(this.#host.records, parseName(name).name),
         ...(lastDeadLetter && { lastDeadLetter }),
         ...(openDeadLetters > 0 && { openDeadLetters }),
       }

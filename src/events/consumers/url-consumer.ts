@@ -17,7 +17,7 @@ import { Stall } from './stall.ts'
 
 export interface UrlOptions extends Pick<
   ConsumeBatchesOptions,
-  'from' | 'pollMs' | 'lateMs' | 'worker' | 'by' | 'batchSize'
+  'from' | 'pollMs' | 'lateMs' | 'worker' | 'perNode' | 'by' | 'batchSize'
 > {
   /** The receiver's host, for the status. */
   readonly host: string

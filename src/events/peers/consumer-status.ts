@@ -61,19 +61,25 @@ export interface ConsumerStatus {
   readonly receiver?: string
   /** The last request to that URL that has failed since this node started. */
   readonly lastFailure?: { readonly why: string; readonly agoMs: number }
-  /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
+  /**
+   * Present while an unshared consumer handles no event, since the member `node` has progress under its name. A new
+   * consumer has no `node` until it has asked the others.
+   */
+  readonly waiting?: { readonly node?: string }
+  /** The other nodes that run an unshared consumer of this name; absent if there are none. */
   readonly alsoOn?: readonly string[]
 }
 
 /** Checks the status of a consumer that a peer has sent. */
 export function isConsumerStatus(value: unknown): value is ConsumerStatus {
   if (!hasTypes(value, { name: 'string', lagMs: 'number' })) return false
-  const { stuck, stalled, expired, shared, lastDeadLetter, lastFailure } = value
+  const { stuck, stalled, expired, shared, lastDeadLetter, lastFailure, waiting } = value
   const { openDeadLetters = 0, receiver = '' } = value
   return (
     typeof openDeadLetters === 'number' &&
     typeof receiver === 'string' &&
     (!lastFailure || hasTypes(lastFailure, { why: 'string', agoMs: 'number' })) &&
+    (!waiting || (isObject(waiting) && typeof (waiting['node'] ?? '') === 'string')) &&
     (!shared || isShare(shared)) &&
     (!stalled || hasTypes(stalled, { forMs: 'number', why: 'string' })) &&
     (!lastDeadLetter || hasTypes(lastDeadLetter, { key: 'string', atMs: 'number' })) &&

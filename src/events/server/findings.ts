@@ -30,7 +30,7 @@ export function diagnoseEvents(
   for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
   for (const one of [...(status.peerConsumers ?? []), ...(status.stoppedConsumers ?? [])])
     findings.push(...consuming(one.node, one, nowMs))
-  findings.push(...deadLetterFindings(status))
+  findings.push(...waitingFindings(node, status), ...deadLetterFindings(status))
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -84,7 +84,7 @@ function refilling(node: string, status: CoordinatorStatus): Finding[] {
   return findings.concat({
     ...finding,
     says: `It is not known whether events are missing on ${listed(uncheckedPeers)}, since calls for events fail there.`,
-    advice: `${HOLD_ON} If such a member has never kept events, remove it by skerry cluster leave, and let it join again.`,
+    advice: `${HOLD_ON} If such a member has never kept events, remove it by skerry cluster leave --force, and let it join again.`,
   })
 }
 
@@ -173,6 +173,23 @@ function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Findi
     })
   }
   return findings
+}
+
+function waitingFindings(node: string, status: CoordinatorStatus): Finding[] {
+  const { consumers = [], peerConsumers = [] } = status
+  const running = [...consumers.map((one) => ({ ...one, node })), ...peerConsumers]
+  return running.flatMap(({ name, node, waiting }): Finding[] => {
+    const owner = waiting?.node
+    if (owner === undefined) return []
+    return [
+      {
+        kind: 'consumer',
+        urgency: 'now',
+        says: `The consumer '${name}' on ${node} handles no events, since it would repeat those of the consumer of that name on ${owner}.`,
+        advice: `Run it on ${owner} only, or share it, or set perNode: true if each member must handle all events. To move it, stop it on both, run skerry events forget ${name} at each, and start it with the option 'from'.`,
+      },
+    ]
+  })
 }
 
 /** All members count the same dead letters of a shared consumer, so only one is reported, a running one if possible. */

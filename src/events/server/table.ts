@@ -25,6 +25,8 @@ export interface UrlConsumerOptions {
   readonly headersFile?: string | undefined
   /** True lets the members share the consumer, and starts this one's worker. Default: true with the option `cluster`. */
   readonly shared?: boolean | undefined
+  /** If not shared, true lets each member send all events. Default: only one of them does. */
+  readonly perNode?: boolean | undefined
   /** If shared, the top-level field whose value chooses an event's member. Default: one member sends all events. */
   readonly by?: string | undefined
   /** Where a new consumer begins: `start`, `now`, an event key or an ISO 8601 time. Default: the oldest event. */
@@ -43,6 +45,7 @@ const urlConsumer = object<UrlConsumerOptions>(
     secretFile: file,
     headersFile: file,
     shared: toggle,
+    perNode: toggle,
     by: text('<field>', 'the name of a field'),
     from: text('<time>'),
     batchSize: whole('<number>', 1, 10_000),

@@ -29,6 +29,8 @@ export function resolveUrlConsumers(
   return Object.entries(consumers).map(([name, given]) => {
     const option = `consumers.${name}`
     const { by, batchSize, deadLetterOn, shared: isShared = false, timeoutMs = TIMEOUT_MS } = given
+    const { perNode } = given
+    if (perNode && isShared) invalid(`${option}.perNode`, perNode, 'it needs shared: false')
     const receiver = new Receiver(option, { ...given, timeoutMs }, env)
     const from = startKey(given.from, wallMs(env))
     if (from === undefined && given.from !== undefined)
@@ -42,6 +44,16 @@ export function resolveUrlConsumers(
         // The log shows an error with its cause, which may repeat the URL.
         throw error instanceof ResponseError ? error : new Error(messageOf(error))
       })
-    return { name, isShared, host: receiver.url.host, send, from, by, batchSize, deadLetterOn }
+    return {
+      name,
+      isShared,
+      host: receiver.url.host,
+      send,
+      from,
+      perNode,
+      by,
+      batchSize,
+      deadLetterOn,
+    }
   })
 }
