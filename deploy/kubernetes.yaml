@@ -71,9 +71,6 @@ spec:
             # The same list for all: a node knows its own address.
             - name: SKERRY_PEER
               value: skerry-0.skerry:8800,skerry-1.skerry:8800,skerry-2.skerry:8800
-            # Equal peers otherwise leave a file on one volume until somebody asks another node for it.
-            - name: SKERRY_KEEP_FILES
-              value: '**'
             - name: SKERRY_BACKUP_DIR
               value: /backup
             - name: SKERRY_TOKEN_FILE

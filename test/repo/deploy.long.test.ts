@@ -31,7 +31,6 @@ test('containers are started with options that exist, and listen with tokens onl
   const pods = { ...image, ...variables('deploy/kubernetes.yaml'), SKERRY_ID: 'skerry-1' }
   const pod = resolveSettings({}, { ...pods, SKERRY_ADVERTISE: 'skerry-1.skerry:8800' })
   expect(pod).toMatchObject({ tokenFile, secretFile: '/etc/skerry/secret' })
-  expect(pod.keepFiles).toEqual(['**'])
   expect(pod.peers).toHaveLength(3)
 })
 

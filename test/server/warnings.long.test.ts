@@ -79,21 +79,6 @@ test('a user who left before the node kept ids is recognised as the author of an
   await expect.poll(() => count('old data: sam;')).toBe(1)
 })
 
-test.for<[string, ServerOptions, number]>([
-  ['peers', {}, 1],
-  ['peers', { keepFiles: ['photos/*'] }, 0],
-  ['leader', {}, 0],
-])('files at a node with %s and %j warn %i times', async ([link, options, times]) => {
-  const { url } = await runningNode()
-  const { node, count } = await created({ ...options, [link]: link === 'peers' ? [url] : url })
-  await node.listen()
-  await node.state.set('photos/none', {})
-  expect(count('only copy')).toBe(0)
-  for (const name of ['a', 'b'])
-    await node.state.set(`photos/${name}`, { photo: await node.putFile(new Blob([name])) })
-  expect(count('only copy')).toBe(times)
-})
-
 test('a full store says that deletes replicate', () => {
   expect(skerryError('STORE_FULL', 'no space').message).toContain('on linked nodes too')
 })

@@ -118,6 +118,7 @@ export function readReport(text: string): NodeReport | undefined {
     peers,
     findings,
     onlyHere,
+    filesToFetch,
   } = fieldsOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
@@ -133,6 +134,7 @@ export function readReport(text: string): NodeReport | undefined {
     peers: peers.map(fieldsOf).flatMap(peerIn),
     findings: listIn(findings, (finding) => findingIn(fieldsOf(finding))),
     onlyHere: readOnlyHere(onlyHere),
+    filesToFetch: numberIn(filesToFetch),
     othersLinkedMs: numberIn(othersLinkedMs),
   }
 }

@@ -32,6 +32,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
     ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
     ['Id', shortIds(id) === id ? undefined : id],
     ['Linked with', via && shortIds(via)],
+    ['Files to fetch', node.filesToFetch?.toString()],
     ['Only there', listed(node.onlyHere?.map(({ what }) => what) ?? []) || undefined],
     ['Running for', running(node, overview.nowMs)],
     [

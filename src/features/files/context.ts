@@ -29,6 +29,8 @@ export interface FileContext {
   readonly hashOf: (name: string) => Promise<string>
   /** True if the entry at this path is replicated to a leader. */
   readonly goesUp: (path: string) => boolean
+  /** True if the entry at this path is only copied from a leader. */
+  readonly isPulled: (path: string) => boolean
   /** False if filters keep readers of the path from seeing the reference. */
   readonly isShown: (attachment: Fact, scopes?: Fact['scopes']) => Promise<boolean>
   /** Lists the paths of the entries within these scopes that show a reference to the file. */

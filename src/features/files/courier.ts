@@ -31,6 +31,8 @@ interface Job {
   /** The offset at which the peer resumes the transfer; undefined until the peer has reported it. */
   at?: number | undefined
   refusal?: string
+  /** True if the peer has answered that it lacks the wanted file. */
+  isLacking?: boolean
   /** Set for a single question whether the peer has the file. It is not repeated. */
   answered?: (hasIt: boolean) => void
 }
@@ -65,6 +67,14 @@ export class Courier {
   /** The error of some job that waits for another try. */
   get refusal(): string | undefined {
     return this.#refused.values().next().value?.refusal
+  }
+
+  /** Lists the wanted files that the peer may have, or has promised. */
+  get pending(): string[] {
+    const { open } = this.#context.ledger
+    return [...this.#jobs.values()]
+      .filter(({ name, fact, isLacking }) => fact.kind === 'wanted' && !isLacking && open.has(name))
+      .map(({ fact }) => fact.file)
   }
 
   /** Returns the error that delays the job for a file record, if any. */
@@ -164,6 +174,8 @@ export class Courier {
     const { complete } = await this.#ask(job, { does: job.answered ? 'inquire' : 'want' })
     if (job.answered && !complete) return this.#end(job)
     job.answered?.(true)
+    job.isLacking = !complete
+    if (job.isLacking) this.#context.changed()
     if (!complete) confirmLoss(this.#context.ledger, job.name).catch(this.#context.failed)
     // Keep the job known until the file is here, so that the peer is asked once.
     if (this.#lanes[job.lane].delete(job) && complete) this.#coming.add(job.name)

@@ -74,7 +74,7 @@ export class Exchange {
     this.#offerAll()
     if (kind === 'owed' && this.#bearer.isLeader && this.#sharing.sends(path))
       this.courier.add(fact, 'owed')
-    if (kind === 'claim' && fact.isPassedOn && this.#isEqual && this.#sharing.sends(path))
+    if (kind === 'claim' && fact.isPassedOn && this.isEqual && this.#sharing.sends(path))
       this.courier.add(fact, 'owed')
     if (kind === 'wanted' && this.#mayHave(fact))
       this.courier.add(fact, fact.isAhead ? 'ahead' : 'asked')
@@ -88,6 +88,15 @@ export class Exchange {
   /** Requests a wanted file from a peer that is not asked by default. Resolves to true if the peer sends it. */
   async inquire(fact: Fact): Promise<boolean> {
     return this.#shares(fact.path!) && !this.#mayHave(fact) && this.courier.inquire(fact)
+  }
+
+  /** Lists the wanted files that the peer is sending, or has not denied having. */
+  get pending(): string[] {
+    const arriving = [...this.arriving.keys()].filter((key) => {
+      const at = key.indexOf(' ')
+      return this.courier.expects(key.slice(at + 1), key.slice(0, at))
+    })
+    return [...this.courier.pending, ...arriving.map((key) => key.slice(0, key.indexOf(' ')))]
   }
 
   /** Sends the awaited files that other servers of the store have received. */
@@ -132,7 +141,7 @@ export class Exchange {
         { owner: `reader ${env.hash(JSON.stringify([this.#bearer.owner, reads]))}`, reads },
         path,
         file,
-        this.#isEqual ? nodeId : undefined,
+        this.isEqual ? nodeId : undefined,
       )
       return { received: 0, complete: true }
     }
@@ -176,7 +185,8 @@ export class Exchange {
     return this.#link.peer!.features.includes(FOLLOWS)
   }
 
-  get #isEqual(): boolean {
+  /** True if neither node is the leader of the other. */
+  get isEqual(): boolean {
     return !this.#bearer.isLeader && !this.#isFollower
   }
 

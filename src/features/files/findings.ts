@@ -105,11 +105,8 @@ function entriesOf(facts: readonly Fact[]): { paths: string[]; list: string } {
 /**
  * Counts the files of entries that are sent to no leader. Other peers have such a file only if they have fetched it.
  */
-export async function auditFiles(
-  context: FileContext,
-  isPulled: (path: string) => boolean,
-): Promise<OnlyHere[]> {
-  const { ledger, store, goesUp } = context
+export async function auditFiles(context: FileContext): Promise<OnlyHere[]> {
+  const { ledger, store, goesUp, isPulled } = context
   const paths = new Map<string, string>()
   await ledger.walk('attachment', async (facts) => {
     for (const { file, path = '' } of facts) {

@@ -89,6 +89,8 @@ export interface FleetNode {
   readonly findings?: readonly Finding[] | undefined
   /** The data that the node reports as not yet replicated. */
   readonly onlyHere?: readonly OnlyHere[] | undefined
+  /** The number of files that it has yet to get from equal peers. */
+  readonly filesToFetch?: number | undefined
   /** True if the node was asked just now, and did not confirm that it is in sync. */
   readonly isUnconfirmed?: boolean | undefined
 }
@@ -137,6 +139,7 @@ export function overviewOf(status: FleetStatus): FleetOverview {
       lastError: errors.get(id),
       findings: report?.findings,
       onlyHere: report?.onlyHere,
+      filesToFetch: report?.filesToFetch,
       isUnconfirmed:
         (routes.leaders.has(id) && hasUnconfirmedStore(status)) || status.unconfirmed?.includes(id),
       ...(state === 'far' && OUT_OF_SIGHT),

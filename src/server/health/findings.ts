@@ -43,7 +43,9 @@ export function diagnoseAll(node: string, parts: readonly DiagnosedPart[]): Diag
       }
     }
   })
+  const filesToFetch = answers.reduce((sum, answer) => sum + (answer.filesToFetch ?? 0), 0)
   return {
+    ...(filesToFetch > 0 && { filesToFetch }),
     findings: answers.flatMap(({ findings = [] }) => findings).sort(byUrgency),
     onlyHere: answers.flatMap(({ onlyHere = [] }) => onlyHere),
   }

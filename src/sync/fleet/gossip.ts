@@ -339,7 +339,7 @@ function aboutItself(report: NodeReport, { restricted, peer, session }: Link): N
   )
   // The route keeps its length, whose limit ends a cycle through hidden nodes.
   const route = report.routeToOutdated?.map((id) => (id === peer!.nodeId ? id : report.id))
-  const hidden = { peers: [], onlyHere: undefined, routeToOutdated: route }
+  const hidden = { peers: [], onlyHere: undefined, filesToFetch: undefined, routeToOutdated: route }
   return { ...report, ...hidden, othersLinkedMs, findings, migrations }
 }
 

@@ -6,6 +6,7 @@ export const fileOptions = group('Data', {
     kind: list(pattern),
     text: 'Path or glob whose [files](features/files.md) are fetched before anybody asks for them.',
     default: [],
+    unset: 'those of equal peers',
   },
   maxFileBytes: {
     kind: whole('<bytes>', 0),
