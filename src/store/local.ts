@@ -1,7 +1,7 @@
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import { EVERYTHING, intersect } from '../core/path.ts'
+import { EVERYTHING, intersect, matches } from '../core/path.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import { VersionHistory, deletionsIn } from './history/version-history.ts'
 import { NO_HISTORY } from './history/policy.ts'
@@ -21,6 +21,8 @@ import { Group } from './commit/group.ts'
 import type { GroupContext } from './commit/group-context.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
+import { PurgeLog } from './commit/purge-log.ts'
+import { Staging } from './commit/staging.ts'
 import { Collection, resolveInParts, takeHorizonsOver } from './tombstones/collection.ts'
 import { type Opened, openStore, packClock } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
@@ -387,6 +389,21 @@ export class LocalStore implements port.Store {
 
   horizons(): readonly port.Horizon[] {
     return this.#horizons.list()
+  }
+
+  async datePurges(paths: readonly string[]): Promise<(path: string) => bigint> {
+    const log = new PurgeLog(new Staging(this.#seq, this.epoch, []), {
+      note: (key) => this.#engine.get(key),
+      hash: this.#env.hash,
+      horizons: () => [...this.horizons()],
+      slice: new TimeSlice(this.#env),
+    })
+    const logged = await log.horizonsOf(paths)
+    const unshared = log.unsharedHorizon
+    return (path) => {
+      const isShared = this.horizons().some(({ key }) => matches(key, path))
+      return isShared || logged(path) > unshared ? logged(path) : unshared
+    }
   }
 
   raiseHorizons(horizons: readonly port.AdoptedHorizon[]): Promise<void> {

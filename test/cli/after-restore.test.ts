@@ -75,7 +75,7 @@ test('the refusal names peers only to a monitor, and ends when the peer is forgo
 })
 
 test.each(['directory', 'backup'])(
-  'on a newer %s, an import lists the entries that it may revive, and --skip-deleted takes only the writes made meanwhile',
+  'on a newer %s, an import takes only the writes made meanwhile, unless it has --revive',
   async (source) => {
     const [data, file] = [scratchDir(), join(scratchDir(), 'all.ndjson')]
     const office = await Office.open({ data, keys: ['prices/*'] })
@@ -101,11 +101,13 @@ test.each(['directory', 'backup'])(
     await purge('prices/later')
     deleted.push('prices/later')
 
+    const unasked = await office.ask('import', file)
+    expect([unasked.code, unasked.stderr.match(/(?<=left out\t).*/g)]).toEqual([1, deleted])
     const safe = await office.ask('import', file, '--skip-deleted')
     expect([safe.code, safe.stderr.match(/(?<=left out\t).*/g)]).toEqual([0, deleted])
     expect(await pricesAt(office.server)).toEqual({ 'prices/lamp': 2, 'prices/meanwhile': 2 })
     expect(await office.state.keys('notes/*')).toEqual(['notes/meanwhile'])
-    const plain = await office.ask('import', file)
+    const plain = await office.ask('import', file, '--revive')
     expect([plain.code, plain.stderr.match(/(?<=may be revived\t).*/g)]).toEqual([0, deleted])
     expect(await pricesAt(office.server)).toHaveProperty('prices/gone')
   },

@@ -29,6 +29,7 @@ interface ImportFlags extends RemoteFlags, RecordFlags {
   readonly key?: readonly string[]
   readonly into?: string
   readonly skipDeleted?: true
+  readonly revive?: true
   readonly yes?: true
 }
 
@@ -47,8 +48,13 @@ export function addImport(program: Command): void {
     .argument('<file>', 'also compressed by gzip; - for stdin')
     .option('--key <path...>', 'of what export wrote, only what these paths or globs cover')
     .option(
-      '--skip-deleted',
-      'of what export wrote, leave out old entries that the node may have deleted',
+      '--revive',
+      'of what export wrote, also take old entries that the node may have deleted',
+    )
+    .addOption(
+      new Option('--skip-deleted', 'exit with 0 although such entries are left out').conflicts(
+        'revive',
+      ),
     )
     .option(
       '--into <glob>',
@@ -88,8 +94,9 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   if (key !== undefined) {
     throw skerryError('OPTION_INVALID', '--key', key, "it can't be used with --into")
   }
-  if (flags.skipDeleted) {
-    throw skerryError('OPTION_INVALID', '--skip-deleted', true, "it can't be used with --into")
+  if (flags.skipDeleted ?? flags.revive) {
+    const flag = flags.revive ? '--revive' : '--skip-deleted'
+    throw skerryError('OPTION_INVALID', flag, true, "it can't be used with --into")
   }
   if (stocktake !== undefined && !update) {
     throw skerryError('OPTION_INVALID', '--stocktake', stocktake, 'it needs --update')
@@ -116,7 +123,7 @@ function encodingNamed(text: string): string {
 async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const remote = new Remote(flags)
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
-  const query = { key: flags.key, skipDeleted: flags.skipDeleted && 'true' }
+  const query = { key: flags.key, skipDeleted: String(!flags.revive) }
   const requests = new ImportRequests(remote, withQuery('/_skerry/import', query))
   await assertRecent(remote, flags.key)
   const progress = new Progress('lines', undefined)
@@ -156,13 +163,14 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
     )
   if (leftOut > 0)
     writeErr(
-      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take one, import again with --key PATH instead of --skip-deleted\n`,
+      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take one, import again with --revive --key PATH\n`,
     )
+  if (leftOut > 0 && !flags.skipDeleted) process.exitCode = 1
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
 }
 
 /**
- * Refuses a node that would erase additions or ignore `--skip-deleted`. Its answer to an empty import lacks `leftOut`.
+ * Refuses a node that would erase additions or revive deleted entries. Its answer to an empty import lacks `leftOut`.
  * @throws SKERRY_NODE_TOO_OLD
  */
 async function assertRecent(remote: Remote, key: ImportFlags['key']): Promise<void> {

@@ -15,7 +15,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/import': {
     summary:
-      'Merges exported lines, all or none. `revived` lists the new entries that may have been deleted here. `skipDeleted=true` leaves out those from before the start of this node, and lists them as `leftOut`.',
+      'Merges exported lines, all or none. Entries that may have been deleted here are left out, and listed as `leftOut`. `skipDeleted=false` writes them, and lists them as `revived`.',
     answers: { 200: ref('Any') },
     errors: [408, 409, 413, 415],
     query: ['key', 'skipDeleted'],

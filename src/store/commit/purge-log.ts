@@ -26,6 +26,8 @@ const MAX_PAGES = 250
 
 const HEAD_KEY = metadataKey(`${RECORD.purged}head`)
 
+const UNSHARED_KEY = metadataKey(`${RECORD.purged}unshared`)
+
 type Context = Pick<GroupContext, 'note' | 'hash' | 'horizons' | 'slice'>
 
 interface Head {
@@ -74,6 +76,18 @@ export class PurgeLog {
     this.#group.keep({ key: this.#keyOf(head.page), value: pack([page.subarray(0, end)]) })
     raise()
     this.#save(head)
+  }
+
+  /** Dates the purges of paths that are not replicated. Rows for those would displace the ones that peers need. */
+  addUnshared(purged: readonly { stamp: bigint }[]): void {
+    const before = this.unsharedHorizon
+    const newest = purged.reduce((most, { stamp }) => (stamp > most ? stamp : most), before)
+    if (newest > before) this.#group.keep({ key: UNSHARED_KEY, value: pack([newest]) })
+  }
+
+  /** The newest timestamp among the purged tombstones of paths that were not replicated; 0 if there is none. */
+  get unsharedHorizon(): bigint {
+    return readTimestamp(this.#read(UNSHARED_KEY)?.[0] ?? 0n, 'timestamp')
   }
 
   /**

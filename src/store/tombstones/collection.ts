@@ -125,6 +125,7 @@ export class Collection {
       }
     }
     group.purgeLog.add([...logged], () => horizons.raise(group, [...raised.values()]))
+    group.purgeLog.addUnshared(gone.filter((purged) => !logged.has(purged)))
     return gone.length
   }
 }

@@ -14,7 +14,7 @@ interface Merged {
   readonly deleted?: number
   /** The paths of new entries that may have been deleted on purpose. */
   readonly revived?: readonly string[]
-  /** The paths that `--skip-deleted` has left out for that reason. */
+  /** The paths that were left out for that reason. */
   readonly leftOut?: readonly string[]
 }
 

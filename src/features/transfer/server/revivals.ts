@@ -10,22 +10,30 @@ export async function possibleRevivals(
   slice: TimeSlice,
 ): Promise<Entry[]> {
   const horizons = new Patterns<{ pattern: string; stamp: bigint }>()
-  // Purges are dated only for shared paths, and only once the node has a peer.
+  // Horizons are dated only for shared paths, and only once the node has a peer.
   const undated = store.purgedSeq ? store.lastStampAtStart : 0n
   for (const { key, stamp, seq } of store.horizons())
     horizons.add({ pattern: key, stamp: stamp === 0n && seq > 0 ? undated : stamp })
-  const found: Entry[] = []
-  const old = entries.filter(({ path, created }) => {
+  const isBelowHorizon = ({ path, created }: Entry): boolean => {
     const matching = [...horizons.matching(path)]
     return matching.length > 0 ? matching.some(({ stamp }) => created <= stamp) : created <= undated
-  })
+  }
+  // An entry from after the start may be of another data directory of this node, so its own path decides.
+  const recent = entries.filter(
+    (entry) => !predatesStart(entry, store) && (store.purgedSeq > 0 || isBelowHorizon(entry)),
+  )
+  const purgedAt = recent.length > 0 && (await store.datePurges?.(recent.map(({ path }) => path)))
+  const dated = new Set(recent)
+  const old = entries.filter((entry) =>
+    purgedAt && dated.has(entry) ? entry.created <= purgedAt(entry.path) : isBelowHorizon(entry),
+  )
+  const found: Entry[] = []
   await slice.each(old, async (entry) => {
     if ((await store.newest(entry.path)) === undefined) found.push(entry)
   })
   return found
 }
 
-/** False for an entry that was written after the store last ran, as on another data directory of the same node. */
-export function predatesStart(entry: Entry, store: Store): boolean {
+function predatesStart(entry: Entry, store: Store): boolean {
   return timestampOf(entry) <= store.lastStampAtStart
 }
