@@ -73,6 +73,7 @@ async function expectRequestsRemembered(
   const period = [`--since=${revert.since}`, `--until=${revert.until}`]
   const { stdout } = await run([
     'revert',
+    '--yes',
     'docs/*',
     ...period,
     '--yes',

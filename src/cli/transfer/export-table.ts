@@ -17,7 +17,7 @@ export async function* tablePieces(
   ndjson: AsyncIterable<Uint8Array>,
   file: string,
   delimiter: string,
-  hasTimes = false,
+  hasTimes: boolean,
 ): AsyncGenerator<Uint8Array> {
   const { entries, stamps } = await entriesIn(ndjson, file)
   const shown = hasTimes ? stamps : undefined

@@ -31,18 +31,22 @@ export function addExport(program: Command): void {
     .description('write entries to a file, one per line, with their timestamps')
     .argument(
       '<file>',
-      'NDJSON, or a table without times if named .csv or .tsv; .gz compresses; - for stdout',
+      'NDJSON, or a table if named .csv or .tsv; .gz compresses; - for stdout',
       pathToCreate('file'),
     )
     .option('--key <path...>', 'only what these paths or globs cover')
-    .option('--times', 'add the column $updated to a table, so that import --update knows its age')
+    .option(
+      '--times',
+      'give a table the column $updated, by which an import protects later writes; the default',
+    )
+    .option('--no-times', 'leave that column out, for other readers')
     .action(exportTo)
 }
 
 async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
   if (file === '-') await printAll(source.pieces(true))
-  else await writeWhole(file, piecesFor(file, source, flags.times === true))
+  else await writeWhole(file, piecesFor(file, source, flags.times !== false))
   writeErr(`${count(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
     writeErr('the export has references to files, but not their bytes; a backup has both\n')

@@ -129,6 +129,6 @@ export const commandErrors = {
   },
   NOT_CONFIRMED: {
     status: 400,
-    message: () => 'nothing was written, since the answer was not yes',
+    message: (why: string) => `nothing was written, since ${why}`,
   },
 } as const

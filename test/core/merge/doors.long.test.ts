@@ -134,7 +134,9 @@ test('an import of unchanged records writes nothing', async () => {
   for (const left of [10, 11]) {
     const { seq } = node.store
     writeFileSync(file, JSON.stringify([{ id: 'lamp', left }]))
-    expect(await run(['import', file, '--into', 'stock/*', '--url', node.url])).toMatchObject({
+    expect(
+      await run(['import', file, '--into', 'stock/*', '--yes', '--url', node.url]),
+    ).toMatchObject({
       code: 0,
     })
     changes.push(node.store.seq - seq)

@@ -140,6 +140,7 @@ test('a revert takes back what the backfill has derived from a mistake', async (
   await backfilled(node)
   const revert = [
     'revert',
+    '--yes',
     'stops/*',
     '--since',
     new Date(sinceMs).toISOString(),

@@ -53,7 +53,7 @@ test('any entries come back from CSV and TSV, and no cell is a formula', async (
   const property = fc.asyncProperty(collection, format, async (all, [file, delimiter]) => {
     const lines = all.map((data, at) => `${JSON.stringify({ path: `a/${at}`, data })}\n`)
     const bytes = await buffer(
-      tablePieces(Readable.from(Buffer.from(lines.join(''))), file, delimiter),
+      tablePieces(Readable.from(Buffer.from(lines.join(''))), file, delimiter, false),
     )
     expect(await read(bytes, file)).toEqual(lines.map((line) => JSON.parse(line) as unknown))
     const cells = parse(bytes, { delimiter, bom: true }).flat()
@@ -112,6 +112,7 @@ test('export writes the format that the name of the file says, or nothing', asyn
     expect(await imported(join(dir, name)), name).toEqual(ARTICLES)
   }
   const table = join(dir, 'a.csv')
+  await skerry('export', table, '--no-times')
   expect(readFileSync(table, 'utf8').split('\r\n')).toEqual([
     '\ufeff$path,name,stock:number,tags:json,note:optional',
     `a/mug,'=1+1,9007199254740993,"[""a""]",`,

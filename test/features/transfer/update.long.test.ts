@@ -149,7 +149,7 @@ test('only a cell that a spreadsheet has damaged leaves the stored value', async
   ] as const) {
     for (const flags of [['--update'], []]) {
       await state.set('articles/3', { code, name: 'Pen' })
-      const { stderr } = await run(command(`id,code,name\n3,${cell},Biro\n`, ...flags))
+      const { stderr } = await run(command(`id,code,name\n3,${cell},Biro\n`, '--yes', ...flags))
       expect(stderr.includes('keeps the stored value "code" in 1 entry'), cell).toBe(isDamaged)
       expect((await state.get('articles/3'))!.data, cell).toMatchObject({
         code: isDamaged ? code : cell,
@@ -176,12 +176,12 @@ test.each([
   const text = await editedExport(url, name)
   const counted = { ...LAMP, left: 7, sizes: { m: 1, l: 4 } }
   if (way === 'set') await state.set('articles/1', counted)
-  else await run(command(JSON.stringify([counted])))
+  else await run(command(JSON.stringify([counted]), '--yes'))
   await state.patch('articles/1', { note: 'counted' })
   const { code, stderr } = await run(command(text, '--update'))
   expect(stderr).toMatch(/number "sizes.m" in 1 entry written whole .* by --stocktake/)
   expect([code, await held()]).toEqual([2, [{ ...counted, note: 'counted' }, MUG]])
-  await run(command(text, '--update', '--stocktake', 'left,sizes.m'))
+  await run(command(text, '--update', '--stocktake', 'left,sizes.m', '--yes'))
   expect(await held()).toEqual([
     { ...LAMP, note: 'counted' },
     { ...MUG, name: 'Cup' },
@@ -194,11 +194,11 @@ test.each(['set', 'import', 'peer', 'device'])(
     const { url, state, store, command, held } = await shop()
     await state.add('articles/1', { sizes: { m: -1 } })
     const table = `${scratchDir()}/articles.csv`
-    await run(['export', table, '--key', 'articles/*', '--url', url])
+    await run(['export', table, '--no-times', '--key', 'articles/*', '--url', url])
     const counted = { ...LAMP, left: 7, sizes: { m: 1, l: 4 } }
     const [path, data] = ['articles/1', JSON.stringify(counted)]
     if (way === 'set') await state.set(path, counted)
-    if (way === 'import') await run(command(`[${data}]`))
+    if (way === 'import') await run(command(`[${data}]`, '--yes'))
     if (way === 'peer') {
       const peer = await runningNode({ leader: url })
       await expect.poll(() => peer.state.get(path)).toBeTruthy()
@@ -212,7 +212,7 @@ test.each(['set', 'import', 'peer', 'device'])(
     await expect.poll(held).toEqual([counted, MUG])
     await state.set('articles/2', { ...MUG, left: 28 })
     const edited = readFileSync(table, 'utf8').replace('Mug,4', 'Cup,5')
-    const { code, stderr } = await run(command(edited, '--update'))
+    const { code, stderr } = await run(command(edited, '--update', '--yes'))
     expect(stderr).toMatch(/"left" in 2 entries, "sizes.m" in 1 entry; --stocktake/)
     expect([code, await held()]).toEqual([
       0,
@@ -264,7 +264,11 @@ test('an export from after a full overwrite changes numbers, also with rounded t
   expect((await held())[1]).toEqual({ ...MUG, name: 'Cup', price: 5, left: 19 })
   const times = { created: Number(created), updated: Number(updated) }
   await run(
-    command(JSON.stringify({ path: 'articles/2', ...times, data: { price: 6 } }), '--update'),
+    command(
+      JSON.stringify({ path: 'articles/2', ...times, data: { price: 6 } }),
+      '--update',
+      '--yes',
+    ),
   )
   expect((await held())[1]).toMatchObject({ price: 6 })
 })
@@ -320,7 +324,7 @@ test.each([
   )
   expect((await runAnswering('no', command(json, '--update'))).stderr).toContain(why)
   expect(await held()).toEqual(before)
-  await run(command(table.replace(/at \S+Z \w+/, ''), '--update'))
+  await run(command(table.replace(/at \S+Z \w+/, ''), '--update', '--yes'))
   expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
 })
 
@@ -357,7 +361,7 @@ test.each([[['--update']], [[]]])(
     const args = command('id,name\n42,Biro\n', ...flags)
     expect((await runAnswering('no', args)).stderr).toContain("creates '42' beside '0042'")
     expect(await held()).toHaveLength(3)
-    expect((await run(args)).code).toBe(0)
+    expect((await run([...args, '--yes'])).code).toBe(0)
     expect(await held()).toHaveLength(4)
     await state.delete('articles/42')
     await runAnswering('no', command('id,name\n42,Biro\n0042,Pen\n', ...flags))
@@ -374,7 +378,15 @@ test.each([[['--update']], [[]]])(
     await expect.poll(Date.now).toBeGreaterThan(since)
     await run(command(JSON.stringify([{ ...MUG, price: 400 }]), ...flags))
     const older = await editedExport(url, 'a.csv')
-    await run(['revert', 'articles/*', '--since', new Date(since).toISOString(), '--url', url])
+    await run([
+      'revert',
+      '--yes',
+      'articles/*',
+      '--since',
+      new Date(since).toISOString(),
+      '--url',
+      url,
+    ])
     const newer = (await editedExport(url, 'a.csv')).replace('Cup,4,', 'Cup,5,')
     for (let sale = 0; sale < 8; sale++) {
       await state.add('articles/2', { left: -1 })
@@ -474,14 +486,16 @@ test('a reformatted cell is damage in an export, and a warning elsewhere', async
   ] as const) {
     for (const flags of [['--update'], []]) {
       await state.set('articles/3', { code })
-      const { stderr } = await run(command(`$path,code,name\narticles/3,${cell},Biro\n`, ...flags))
+      const { stderr } = await run(
+        command(`$path,code,name\narticles/3,${cell},Biro\n`, '--yes', ...flags),
+      )
       expect(stderr, cell).toMatch(
         /keeps the stored value "code" .* import JSON or use skerry patch/,
       )
       const args = command(`id,code,name\n3,${cell},Biro\n`, ...flags)
       await runAnswering('no', args)
       expect((await held())[2], cell).toEqual({ code, name: 'Biro' })
-      expect((await run(args)).stderr, cell).toContain('in another format')
+      expect((await run([...args, '--yes'])).stderr, cell).toContain('in another format')
       expect((await held())[2], cell).toMatchObject({ code: cell })
     }
   }
@@ -536,15 +550,15 @@ test('constant sales during an update are kept, and do not stop it', async () =>
   expect(await held()).toEqual([{ ...LAMP, price: 9, left }, MUG, { price: 7 }])
 })
 
-test('a script warns of a write during the import, and stops for a table with times', async () => {
+test('with --yes, an import warns of a simultaneous write, and stops for a table with times', async () => {
   const { url, state, command, held } = await shop()
   const table = await editedExport(url, 'a.csv')
   let name = 'Pot'
   beforeBatches(state, () => state.patch('articles/2', { name }))
-  const { code } = await run(command(table, '--update'))
+  const { code } = await run(command(table, '--update', '--yes'))
   expect([code, await held()]).toEqual([1, [LAMP, { ...MUG, name }]])
   name = 'Jug'
-  const { stderr } = await run(command('id,name\n2,Cup\n', '--update'))
+  const { stderr } = await run(command('id,name\n2,Cup\n', '--update', '--yes'))
   expect(stderr).toContain("'articles/2' changed during the import")
   expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
 })

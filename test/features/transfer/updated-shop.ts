@@ -28,7 +28,7 @@ export const PRICES = 'id,price\n1,12\n2,4\n3,7\n'
 /** Exports the articles, and returns the text with the mug renamed. */
 export async function editedExport(url: string, name: string, ...flags: string[]) {
   const file = `${scratchDir()}/${name}`
-  await run(['export', file, '--times', '--key', 'articles/*', '--url', url, ...flags])
+  await run(['export', file, '--key', 'articles/*', '--url', url, ...flags])
   return readFileSync(file, 'utf8').replace('Mug', 'Cup')
 }
 

@@ -219,7 +219,10 @@ export function updating(
   }
   conflicts.refuseTable(file)
   const recount = 'allow for sales since the count, and empty the cells that were not counted'
-  const doubt = 'only the times of export --times tell whether that undoes a stocktake'
+  const doubt = 'only the column $updated of an export tells whether that undoes a stocktake'
+  const unchecked = writes.length > 0 ? missingChecksumsIn(records, compared) : []
+  const mayUndo =
+    unchecked.length > 0 && writes.some((one) => one.patched && one.record!.isTableRow)
   const losses = [
     ...conflicts.warnings,
     ...formatsIn(formats),
@@ -240,10 +243,10 @@ export function updating(
       ...set.told('resets the counter'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
-      ...(writes.length > 0 ? missingChecksumsIn(records, compared) : []),
+      ...unchecked,
       ...losses,
     ],
-    takesAway: losses.length > 0,
+    takesAway: losses.length > 0 || mayUndo,
   }
 }
 
@@ -262,7 +265,8 @@ function mayOverwriteHidden(
 function missingChecksumsIn(records: readonly PathRecord[], compared: Compared): string[] {
   const risk = 'changes since the export may be overwritten'
   if (!records.some(({ exported }) => exported)) return []
-  if (!records.some(hasChecksums)) return [`${risk}; a table from export --times protects them`]
+  if (!records.some(hasChecksums))
+    return [`${risk}; an exported table with its column $updated protects them`]
   return [...compared.values()].some(({ checksum }) => checksum === undefined)
     ? [`${risk}; under a read filter, the check needs the permission 'admin'`]
     : []

@@ -1,7 +1,7 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { assertWritable } from '../../../core/path.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
-import { canAsk, confirm } from '../../confirm.ts'
+import { confirm } from '../../confirm.ts'
 import { count, printData, writeErr } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import { type Remote, withQuery } from '../../remote.ts'
@@ -39,7 +39,7 @@ interface ImportOptions extends Omit<RecordOptions, 'note'> {
 }
 
 /**
- * Imports the records of a user's file. Prints the effects first, and asks on a terminal before destructive changes.
+ * Imports the records of a user's file. Prints the effects first, and asks before destructive changes.
  * @throws SKERRY_FILE_INVALID, SKERRY_NOT_CONFIRMED before any write; or the node's refusal, with the count already
  *   written
  */
@@ -74,15 +74,14 @@ export async function importRecords(
     return
   }
   writeErr(said)
-  const isAttended = canAsk(options)
-  if (takesAway && isAttended) await confirm('Import all the same?')
-  // A script stops only where the same write would have stopped it before the comparison.
+  if (takesAway && !options.yes) await confirm('Import all the same?')
+  // With `--yes`, it stops only where the same write would have stopped it before the comparison.
   const protectsTables = options.update === true && !options.stocktake?.length
   await writeAll(
     effects,
     file,
     remote,
-    (record) => isAttended || (protectsTables && hasChecksums(record)),
+    (record) => !options.yes || (protectsTables && hasChecksums(record)),
   )
   const fresh = records.filter(isFresh).length
   const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`

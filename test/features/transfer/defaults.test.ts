@@ -1,0 +1,49 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
+import { runningNode } from '../../server/running.ts'
+import { editedExport, LAMP, MUG, PRICES, shop } from './updated-shop.ts'
+
+test('without a terminal, an import removes fields only with --yes', async () => {
+  const { command, held } = await shop()
+  const { code, stderr } = await run(command(PRICES))
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/removes the fields.*add --yes/s)])
+  expect(await held()).toEqual([LAMP, MUG])
+  expect(await run(command(PRICES, '--yes'))).toMatchObject({ code: 0 })
+  expect((await held())[0]).not.toHaveProperty('name')
+})
+
+test.for([[], ['--times'], ['--no-times']])(
+  'a table that was exported with %j undoes no later write',
+  async (flags) => {
+    const { url, state, command } = await shop()
+    const table = await editedExport(url, 'articles.csv', ...flags)
+    expect(table.includes('$updated')).toBe(!flags.includes('--no-times'))
+    await state.patch('articles/1', { name: 'Desk lamp' })
+    expect(await run(command(table, '--update'))).toMatchObject({ code: 1 })
+    expect((await state.get('articles/1'))?.data).toMatchObject({ name: 'Desk lamp' })
+  },
+)
+
+test.for([['**'], []])(
+  'a lone node that shares %j leaves out an entry whose tombstone it has purged',
+  async (keys) => {
+    const { url, state, store } = await runningNode()
+    const file = `${scratchDir()}/all.ndjson`
+    await state.set('notes/gone', 1)
+    await run(['export', file, '--url', url])
+    await state.delete('notes/gone')
+    expect(await store.collect({ waitFor: [], expired: 0n, keys, linked: false })).toBe(1)
+    const answer = await fetch(`${url}/_skerry/import`, {
+      method: 'POST',
+      body: readFileSync(file),
+    })
+    expect(await answer.json()).toMatchObject({ leftOut: ['notes/gone'] })
+    const { code, stderr } = await run(['import', file, '--url', url])
+    expect([code, stderr]).toEqual([1, expect.stringContaining('left out\tnotes/gone')])
+    expect(await state.keys('notes/*')).toEqual([])
+    expect(await run(['import', file, '--revive', '--url', url])).toMatchObject({ code: 0 })
+    expect(await state.keys('notes/*')).toEqual(['notes/gone'])
+  },
+)
