@@ -248,7 +248,7 @@ test.each<[command: string, answer: Answer, code: number, stderr: string]>([
   [
     'export -',
     [200, '{}\n', { 'x-skerry-total': 1, 'x-skerry-damaged': 2 }],
-    0,
+    1,
     '2 entries are damaged',
   ],
 ])('skerry %s, answered %j, ends with %i', async (command, answer, code, stderr) => {
