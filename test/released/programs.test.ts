@@ -26,7 +26,7 @@ async function withNotes() {
 describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) => {
   const options = { [name]: 'tea' }
 
-  test('is ignored by writes that name their entries', async () => {
+  test('is ignored by requests that name their entries', async () => {
     const { state, send } = await withNotes()
     for (const [method, path, data] of [
       ['POST', 'notes/2', { n: 1 }],
@@ -36,10 +36,8 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
       ['DELETE', 'notes/1', undefined],
     ] as const)
       expect((await send(method, `${path}?${name}=tea`, data)).ok, `${method} ${path}`).toBe(true)
-    await state.set('notes/5', { n: 5 }, options)
-    await state.batch([{ op: 'set', path: 'notes/6', data: { n: 6 } }], options)
     const notes = await state.list<{ n: number }>('notes/*', { orderBy: 'n' })
-    expect(notes.map(({ data }) => data.n)).toEqual([2, 3, 4, 5, 6])
+    expect(notes.map(({ data }) => data.n)).toEqual([2, 3, 4])
   })
 
   test('is refused by writes that would change a whole glob', async () => {
@@ -56,8 +54,9 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
       const response = await send(method, `${path}?${name}=tea`, data)
       expect(await response.json(), path).toMatchObject(refusal)
     }
-    await expect(state.batch([deleteAll], options)).rejects.toMatchObject(refusal)
-    await expect(state.text.perform(deleteAll, options)).rejects.toMatchObject(refusal)
+    const mistake = { code: 'SKERRY_CALL_MISTAKEN' }
+    await expect(state.batch([deleteAll], options)).rejects.toMatchObject(mistake)
+    await expect(state.text.perform(deleteAll, options)).rejects.toMatchObject(mistake)
     expect(await state.keys()).toEqual(['notes/1'])
   })
 })
@@ -141,9 +140,7 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
     )
     client.watch('listener', (entry) => void ensure('listener', entry))
     client.watch('timer', (entry) => setImmediate(() => void ensure('timer', entry)))
-    const list = client.watch('list/*', ([entry]) =>
-      setImmediate(() => void ensure('list/1', entry)),
-    )
+    client.watch('list/*', ([entry]) => setImmediate(() => void ensure('list/1', entry)))
     const loop = (async () => {
       for await (const entry of client.watch('loop')) await ensure('loop', entry)
     })().catch((error: { code?: string }) => {
@@ -154,11 +151,10 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
 
     cutAndSwitchTo('')
     await expect.poll(() => results).toHaveLength(paths.length - 1)
-    if (offline) {
-      expect(await client.set('list/2', 'new')).toMatchObject({ outcome: 'pending' })
-      await expect.poll(() => list.value).toHaveLength(1)
-      expect(await errorOf(client.set('list/1', 'default'))).toMatchObject(WITHDRAWN)
-    }
+    if (offline)
+      expect(await errorOf(client.set('list/2', 'new'))).toMatchObject({
+        code: 'SKERRY_SIGNED_OUT',
+      })
     await connectBob()
     resume()
     await expect.poll(() => results).toMatchObject(paths.map(() => WITHDRAWN))

@@ -5,7 +5,7 @@ import { Caller, tokenFileOf } from './caller.ts'
 
 test("the dashboard's lists stop naming who added to a counter once its history is cleared", async () => {
   const tokenFile = await tokenFileOf({
-    watcher: [{ verbs: ['read', 'monitor'] }],
+    watcher: [{ verbs: ['read', 'history', 'monitor'] }],
     voter: [{ verbs: ['write'] }],
   })
   const office = await runningNode({ id: 'office', memory: false, data: scratchDir() })

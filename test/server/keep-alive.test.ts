@@ -107,7 +107,7 @@ test('the token for peers is read again after 5 s', async () => {
   const headers = peerHeaders(env, { tokenFile, secrets: undefined })
   const after = (ms: number) => {
     env.advance(ms)
-    return headers({ url: 'a:1', method: 'GET', path: '/' })['authorization']
+    return headers({ url: 'https://a:1', method: 'GET', path: '/' })['authorization']
   }
   await writeFile(tokenFile, 'old\n')
   expect(after(1)).toBe('Bearer old')
