@@ -56,7 +56,7 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
     }
     const mistake = { code: 'SKERRY_CALL_MISTAKEN' }
     await expect(state.batch([deleteAll], options)).rejects.toMatchObject(mistake)
-    await expect(state.text.perform(deleteAll, options)).rejects.toMatchObject(mistake)
+    await expect(state.text.perform(deleteAll, options)).rejects.toMatchObject(refusal)
     expect(await state.keys()).toEqual(['notes/1'])
   })
 })
