@@ -22,11 +22,20 @@ export function totalOf(lines: Line[]): number {
 
 /** The customer has paid for a refused sale, so each connection tries it again. Returns a function that ends this. */
 export function retrySales({ sync }: Shop): () => void {
+  async function retryOwn() {
+    await sync.caughtUp()
+    const { refused, principal } = sync.state
+    // Another cashier's sale must not succeed just because a supervisor is next.
+    const own = refused.filter(
+      ({ held, write }) => held && (write.author ?? principal) === principal,
+    )
+    await Promise.all(own.map(({ write }) => sync.retry(write.path)))
+  }
   let wasOnline = sync.state.online
   return sync.subscribe(({ online }) => {
     const hasConnected = online && !wasOnline
     wasOnline = online
-    if (hasConnected) sync.retry('sales/*').catch(console.error)
+    if (hasConnected) retryOwn().catch(console.error)
   })
 }
 
