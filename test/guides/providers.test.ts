@@ -26,35 +26,74 @@ const throwing = (fields: object) => (): never => {
 }
 
 /** Stand-ins for the libraries, which need a browser and an account at their provider. */
-const PROVIDERS: Record<string, (situation: Situation) => unknown> = {
-  Auth0: (situation) => ({
-    getTokenSilently: () => answer(situation, TOKEN, throwing({ error: 'login_required' })),
-  }),
-  Clerk: (situation) => ({
-    load: () => Promise.resolve(),
-    session: situation !== 'signed out' && {
-      getToken: () => Promise.resolve(situation === 'offline' ? null : TOKEN),
+const PROVIDERS: Record<string, (situation: Situation) => unknown[]> = {
+  Auth0: (situation) => [
+    { getTokenSilently: () => answer(situation, TOKEN, throwing({ error: 'login_required' })) },
+  ],
+  'Auth0 with a limit on the session': (situation) => [
+    { getTokenSilently: () => answer<string | undefined>(situation, TOKEN, () => undefined) },
+  ],
+  Clerk: (situation) => [
+    {
+      load: () => Promise.resolve(),
+      session: situation !== 'signed out' && {
+        getToken: () => Promise.resolve(situation === 'offline' ? null : TOKEN),
+      },
     },
-  }),
-  Cognito: (situation) => () =>
-    answer<object>(situation, { tokens: { idToken: TOKEN } }, () => ({})),
-  Entra: (situation) => ({
-    getActiveAccount: () => ({}),
-    acquireTokenSilent: () =>
-      answer(situation, { accessToken: TOKEN }, throwing({ name: 'InteractionRequiredAuthError' })),
-  }),
-  Keycloak: (situation) => ({
-    authenticated: situation === 'signed in',
-    token: TOKEN,
-    updateToken: () => Promise.resolve(false),
-  }),
+  ],
+  'Clerk when it is down': (situation) => [
+    {
+      load: () => Promise.resolve(vi.stubGlobal('navigator', { onLine: true })),
+      status: situation === 'offline' ? 'degraded' : 'ready',
+      session: situation === 'signed in' && { getToken: () => Promise.resolve(TOKEN) },
+    },
+  ],
+  Cognito: (situation) => [
+    () => answer<object>(situation, { tokens: { idToken: TOKEN } }, () => ({})),
+  ],
+  'Cognito with a removed user': (situation) => [
+    () =>
+      answer(
+        situation,
+        { tokens: { idToken: TOKEN } },
+        throwing({ name: 'UserNotFoundException' }),
+      ),
+  ],
+  Entra: (situation) => [
+    {
+      initialize: () => Promise.resolve(),
+      // Only the app makes an account the active one.
+      getActiveAccount: () => null,
+      getAllAccounts: () => (situation === 'offline' ? [] : [{}]),
+      acquireTokenSilent: () =>
+        answer(
+          situation,
+          { accessToken: TOKEN },
+          throwing({ name: 'InteractionRequiredAuthError' }),
+        ),
+    },
+  ],
+  Keycloak(situation) {
+    const keycloak = {
+      authenticated: false,
+      token: TOKEN,
+      updateToken: () => answer(situation, false, throwing({ response: { status: 400 } })),
+    }
+    const init = (resolve: (value: unknown) => void) =>
+      resolve(Promise.resolve().then(() => (keycloak.authenticated = true)))
+    // Ends only once the recipe waits for it.
+    return [keycloak, { then: init }]
+  },
 }
 
 async function importRecipe() {
   const { code } = blocks.find(({ page, file }) => page === PAGE && file === 'token.js')!
   const file = join(scratchDir(), 'token.mjs')
   writeFileSync(file, code.replace(/^import .*/, "const SAME_USER = Symbol.for('skerry.sameUser')"))
-  return (await import(pathToFileURL(file).href)) as Record<string, (given: unknown) => unknown>
+  return (await import(pathToFileURL(file).href)) as Record<
+    string,
+    (...given: unknown[]) => unknown
+  >
 }
 
 test.each(Object.keys(PROVIDERS))(
@@ -69,7 +108,7 @@ test.each(Object.keys(PROVIDERS))(
     onTestFinished(() => void vi.unstubAllGlobals())
     async function readDiary(situation: Situation) {
       vi.stubGlobal('navigator', { onLine: situation !== 'offline' })
-      const getToken = recipe[`from${name}`]!(PROVIDERS[name]!(situation))
+      const getToken = recipe[`from${name.split(' ')[0]}`]!(...PROVIDERS[name]!(situation))
       const token = recipe['startingOffline']!(getToken) as NonNullable<ClientOptions['token']>
       const url = situation === 'offline' ? NOWHERE : node.url
       const client = connected(url, { offline: 'app', directory, token })
