@@ -84,6 +84,17 @@ describe('a refused write', () => {
     expect([answers, outbox.isDelivering]).toEqual([[], false])
   })
 
+  test('does not fail a batch that another tab has delivered but for its last addition', async () => {
+    const { outbox, storage, pass } = await outboxOf(() => new Promise(vi.fn()))
+    const written = outbox.write([...set('a'), { op: 'add', path: 'b', data: { n: 1 } }])
+    await pass()
+    const other = await outboxOf(() => ({ ...refusal('NOT_FOUND', 404), waiting: [1] }), storage)
+    await other.pass()
+    await outbox.refresh()
+    expect(await written).toMatchObject({ outcome: 'written' })
+    expect(outbox.refused.map(({ write, held }) => [write.path, held])).toEqual([['b', undefined]])
+  })
+
   test('is pending for its caller if it can not be held', async () => {
     const { outbox, storage, asked, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
     vi.spyOn(storage, 'hold').mockRejectedValueOnce('full')

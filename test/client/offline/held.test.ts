@@ -1,3 +1,4 @@
+import { cpSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { Client, ClientError } from '../../../src/client.ts'
 import { tokenOf } from '../../features/files/scene.ts'
@@ -63,4 +64,25 @@ test('a refused edit of a text is retried, since later edits need it', async () 
   shop.isOpen = true
   expect((await phone.visit(node)).sync.state.refused).toEqual([])
   expect(await node.state.keys('texts/*/*')).toHaveLength(1)
+})
+
+test('caughtUp() waits for a write that a copy of the storage has overtaken', async () => {
+  const node = await runningNode()
+  const phone = tablet()
+  const copy = tablet()
+  await (await phone.visit(node)).set('orders/1', 'lamp')
+  await (await phone.start()).close()
+  const filter = (path: string) => !path.endsWith('.lock')
+  cpSync(phone.directory, copy.directory, { recursive: true, filter })
+  await (await copy.start()).set('orders/2', 'chair')
+  const overtakenAtMs = Date.now()
+  await expect.poll(() => Date.now()).toBeGreaterThan(overtakenAtMs + 1)
+  await (await phone.visit(node)).set('orders/3', 'desk')
+  const { sync } = await copy.start(node)
+  const codes = new Set<string | undefined>()
+  sync.subscribe(({ lastError }) => codes.add(lastError?.code))
+  await sync.caughtUp()
+  expect(sync.state).toMatchObject({ pending: 0, refused: [] })
+  expect(codes).toContain('SKERRY_STAMP_PASSED')
+  expect(await node.state.keys('orders/*')).toHaveLength(3)
 })

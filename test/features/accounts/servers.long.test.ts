@@ -1,9 +1,11 @@
+import { anonymous } from 'better-auth/plugins/anonymous'
 import { expect, test } from 'vitest'
+import { moveGuest } from '../../../src/better-auth.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { RECORD } from '../../../src/store/records.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
 import { account } from './commands.ts'
-import { signUp, startApp, Visitor } from './scene.ts'
+import { type App, signUp, startApp, Visitor } from './scene.ts'
 
 const postgres = withPostgres()
 
@@ -75,4 +77,36 @@ test('a deletion removes the unused uploads, whichever server has taken them', a
   await expect.poll(uploads).toHaveLength(2)
   await account(apps[1]!, 'delete', ada.id)
   await expect.poll(uploads).toEqual([])
+})
+
+test("a guest's entries and files move, whichever server has taken them", async () => {
+  const name = newName()
+  async function start(): Promise<App> {
+    const plugin = anonymous({
+      onLinkAccount: (link) => moveGuest(app.node, link, ['users/{sub}']),
+    })
+    const store = postgresStore(postgres.url, { name, leaseMs, timeoutMs })
+    const app: App = await startApp({ plugins: [plugin] }, { store })
+    return app
+  }
+  const [first, second] = [await start(), await start()]
+  const ada = await signUp(second, 'ada')
+  const guest = new Visitor(second, 'ada')
+  await guest.must('sign-in/anonymous', {})
+  await guest.fetchToken()
+  async function send({ token }: Visitor, target: string, body?: string) {
+    const headers = { authorization: `Bearer ${token}` }
+    const options = { headers, ...(body && { method: 'POST', body }) }
+    return (await fetch(`${first.url}/${target}`, options)).text()
+  }
+  await send(guest, `users/${guest.id}/photo`, await send(guest, '_skerry/files', 'a photo'))
+  await send(guest, `users/${guest.id}/card`, '12345678901234567890')
+  await send(ada, `users/${ada.id}/card`, '1')
+  expect(await guest.tryPassword()).toBe(200)
+  await expect.poll(() => second.node.status()).toMatchObject({ accounts: { pendingDeletions: 0 } })
+  const { text } = first.node.state
+  await expect.poll(() => text.get(`users/${guest.id}/card`)).toBeFalsy()
+  expect((await text.get(`users/${ada.id}/card`))?.data).toBe('1')
+  expect((await text.get(`users/${ada.id}/${guest.id}/card`))?.data).toBe('12345678901234567890')
+  expect(await send(ada, `_skerry/files/users/${ada.id}/photo`)).toBe('a photo')
 })
