@@ -328,8 +328,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
 
   protected override onLastingFault(): void {
     if (this.#brokenText === undefined) return
-    this.#admitListed(keepStillListed(this.#validFile!, this.#brokenText))
+    const listed = keepStillListed(this.#validFile!, this.#brokenText)
     this.#brokenText = undefined
+    if (listed === undefined) return
+    this.#admitListed(listed)
     this.endWithdrawn()
     this.#more?.reloaded()
   }

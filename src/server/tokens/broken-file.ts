@@ -13,10 +13,10 @@ const WORD = /\$scrypt\$[^"'\s]+|[\w.~+/-]+=*/g
 /**
  * Returns what still counts of a valid token file after it has been replaced by a broken text: the tokens and users
  * whose secret or hash is in that text. So a typo neither locks anybody out nor undoes a revocation.
+ * @returns undefined if the text is no edit: the file was cut to nothing, is damaged, or has an unknown encoding
  */
-export function keepStillListed(valid: TokenFile, broken: string): TokenFile {
-  // Such a text is no edit: the file was cut to nothing, is damaged, or has an unknown encoding.
-  if (broken.trim() === '' || broken.includes('\0')) return valid
+export function keepStillListed(valid: TokenFile, broken: string): TokenFile | undefined {
+  if (broken.trim() === '' || broken.includes('\0')) return undefined
   const plain = broken
     .replace(STRING_OR_COMMENT, '$1')
     .replace(ESCAPE, (escape) => JSON.parse(`"${escape}"`) as string)

@@ -42,7 +42,7 @@ test.each([
   ['no text', ' \n', 'plain hashed ada eve anonymous'],
   ['zeros after a crash', '\0\0\0', 'plain hashed ada eve anonymous'],
 ])('a broken file with %s keeps those whom it lists', (_, text, kept) => {
-  const { tokens = [], people = [], anonymous } = keepStillListed(VALID, text)
+  const { tokens = [], people = [], anonymous } = keepStillListed(VALID, text) ?? VALID
   const names = [...tokens, ...people].map(({ name }) => name)
   expect([...names, ...(anonymous ? ['anonymous'] : [])].join(' ')).toBe(kept)
 })
@@ -97,4 +97,6 @@ test('a file counts as broken at its second equal read, and never while it is mi
   expect([await isAdmittedAfterPoll(), await isAdmittedAfterPoll()]).toEqual([true, true])
   writeFileSync(path, '{')
   expect([await isAdmittedAfterPoll(), await isAdmittedAfterPoll()]).toEqual([true, false])
+  writeFileSync(path, '')
+  expect([await isAdmittedAfterPoll(), await isAdmittedAfterPoll()]).toEqual([false, false])
 })
