@@ -1,3 +1,4 @@
+import { foldedName } from '../../../core/author.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
@@ -27,7 +28,7 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
   const admin = managed
     ? adminHandlers(managed, {
         logger,
-        locked,
+        locked: () => [...locked(), ...lists.revoked.map(foldedName)],
         followers: () => lists.followers(),
         checkPassword: (credentials, reply) => passwords.check(signInRequest(credentials, reply)),
       })

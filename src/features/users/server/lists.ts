@@ -90,7 +90,7 @@ export class Lists {
 
   async start(): Promise<void> {
     if (this.#context.store.lead !== undefined) void this.#polling.wake()
-    await Promise.all([this.#saving.wake(), this.checkRemovals()])
+    await this.#saving.wake()
   }
 
   async stop(): Promise<void> {
@@ -120,15 +120,25 @@ export class Lists {
   async checkRemovals(): Promise<void> {
     const file = this.authentication.validFile
     if (file === undefined || this.revision.isOutdated) return
-    const { people = [], tokens = [], roles } = file
+    // The servers of a store get a new file one by one, and who is missing from an earlier one has not left.
+    await (this.#leads() ? this.#recordRemovals(file) : this.#removals.load().catch(this.failed))
+    // Another server of the store may have recorded the removal.
+    if (this.authentication.file!.file.people?.some(this.#isRevoked)) this.#excludeRevoked()
+  }
+
+  #leads(): boolean {
+    let leads = true
+    this.#context.store.lead?.((now) => (leads = now))()
+    return leads
+  }
+
+  #recordRemovals({ people = [], tokens = [], roles }: TokenFile): Promise<void> {
     const checked = this.#removals.check(people).catch(this.failed)
     // Without roles there are no users, and a follower's authors are its leader's users.
     const hasOwnUsers = roles !== undefined && !this.#context.options.peopleFromLeader
     // A start does not wait for the scan, but later checks do.
     if (hasOwnUsers) this.#removals.addAuthors(tokens.map(({ name }) => name)).catch(this.failed)
-    await checked
-    // Another server of the store may have recorded the removal.
-    if (this.authentication.file!.file.people?.some(this.#isRevoked)) this.#excludeRevoked()
+    return checked
   }
 
   fileChanged(): void {
@@ -163,6 +173,8 @@ export class Lists {
   }
 
   async #save(): Promise<void> {
+    // A server may have taken the lead since it has read its file.
+    await this.checkRemovals()
     if (this.#links!.running) await Promise.all([this.#handout!.save(), this.#receiver?.save()])
     await this.revision.sync()
   }
@@ -174,6 +186,7 @@ export class Lists {
       ((await readRecord<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#digest()
     const { running } = this.#links!
     this.fileDiffers = differs && !running
+    if (this.fileDiffers) await this.checkRemovals()
     if (!running) return this.load()
     await this.revision.sync()
     await this.#handout!.load()

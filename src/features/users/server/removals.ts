@@ -59,7 +59,9 @@ export class Removals {
       const known = await this.#known()
       this.#remember(known)
       const admitted = users.filter((user) => !this.isRevoked(user))
-      const ids = new Set(admitted.map(idOf))
+      // A file with a removed user is an old one, so those whom it lacks may have been added since.
+      const unlisted = admitted.length < users.length ? known.current : []
+      const ids = new Set([...unlisted, ...admitted.map(idOf)])
       const fingerprints = new Map(known.fingerprints)
       const changed = admitted.filter(
         (user) => !fingerprints.get(idOf(user))?.includes(takeFingerprint(user)),

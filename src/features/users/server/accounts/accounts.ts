@@ -79,7 +79,11 @@ export class Accounts {
   }
 
   unlock(user: UserRecord): UserRecord {
-    return this.change(user, { unlocks: (user.unlocks ?? 0) + 1 })
+    return this.change(user, unlocked(user))
+  }
+
+  unlockAll(): void {
+    this.file = { ...this.file, people: this.people.map(unlocked) }
   }
 
   /** Makes an invitation, in place of any earlier one. */
@@ -123,6 +127,10 @@ export class Accounts {
     while (taken.has(foldedName(`${name}-${number}`))) number++
     return `${name}-${number}`
   }
+}
+
+function unlocked(user: UserRecord): UserRecord {
+  return { ...user, unlocks: (user.unlocks ?? 0) + 1 }
 }
 
 /** Omits an id that equals the name, which is its default. */
