@@ -75,7 +75,7 @@ export class Removals {
       }
       const returned = known.removed.filter((id) => ids.has(id))
       if (returned.length > 0) {
-        const message = `the token file gives the ids of removed users a new password, and so access to their old data: ${listed(returned)}; if a name is now somebody else's, give that user a new 'id'`
+        const message = `the token file lets removed users in again, with access to their old data: ${listed(returned)}; if a name is now somebody else's, give that user a new 'id'`
         warnOperator(this.#logger, { ids: returned }, message)
       }
       const removed = [...known.removed, ...known.current].filter((id) => !ids.has(id))
