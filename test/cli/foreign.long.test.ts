@@ -76,7 +76,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['file', 'attach', 'a', 'f'.repeat(64)],
   ['export', 'FILE'],
   ['import', 'ENTRIES'],
-  ['import', 'RECORDS', '--into', 'a/*'],
+  ['import', 'RECORDS', '--into', 'a/*', '--yes'],
   ['backup', 'FILE'],
   ['backup', '--now'],
   ['account', 'list'],
@@ -102,11 +102,11 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['events', 'repair'],
   ['events', 'under-replicated'],
   ['events', 'consumers'],
-  ['events', 'reset', 'a', '--from', 'now'],
+  ['events', 'reset', 'a', '--from', 'now', '--yes'],
   ['events', 'dead-letters', 'a'],
   ['events', 'replay', 'a'],
-  ['events', 'discard', 'a'],
-  ['events', 'forget', 'a'],
+  ['events', 'discard', 'a', '--yes'],
+  ['events', 'forget', 'a', '--yes'],
 ]
 
 /** It waits for a node to come, and says so. */

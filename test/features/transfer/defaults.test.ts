@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { runningNode } from '../../server/running.ts'
-import { editedExport, LAMP, MUG, PRICES, shop } from './updated-shop.ts'
+import { beforeBatches, editedExport, LAMP, MUG, PRICES, shop } from './updated-shop.ts'
 
 test('without a terminal, an import removes fields only with --yes', async () => {
   const { command, held } = await shop()
@@ -12,6 +12,16 @@ test('without a terminal, an import removes fields only with --yes', async () =>
   expect(await held()).toEqual([LAMP, MUG])
   expect(await run(command(PRICES, '--yes'))).toMatchObject({ code: 0 })
   expect((await held())[0]).not.toHaveProperty('name')
+})
+
+test('an import does not write unchecked to an entry that keeps changing', async () => {
+  const { state, command, held } = await shop()
+  beforeBatches(state, () => state.add('articles/1', { left: -1 }))
+  const args = command('id,note\n1,new\n', '--update')
+  expect((await run(args)).stderr).toContain('entries keep changing; --yes')
+  expect((await held())[0]).not.toHaveProperty('note')
+  expect(await run([...args, '--yes'])).toMatchObject({ code: 0 })
+  expect((await held())[0]).toHaveProperty('note')
 })
 
 test.for([[], ['--times'], ['--no-times']])(

@@ -10,7 +10,7 @@ import { writeErr } from '../../output.ts'
 
 /**
  * Limit on the attempts at one batch in which every write has a condition. Constant counter updates fail every version
- * check, so the next attempt omits those checks, with a warning.
+ * check, so the next attempt omits those checks with a warning, if the user has agreed.
  */
 const MAX_ATTEMPTS = 3
 
@@ -22,11 +22,16 @@ const OUTDATED = /^SKERRY_(PRECONDITION_FAILED|NOT_FOUND|PATCH_TEST_FAILED|PATCH
 
 const UNCHECKED = 'entries kept changing, so the import may have overwritten a simultaneous edit of'
 
-interface Parts {
-  readonly compare: (records: readonly PathRecord[]) => Promise<Compared>
-  readonly send: (batch: readonly RecordWrite[]) => Promise<unknown>
+export interface ConflictPolicy {
   /** True if a conflict of this record stops the import. Otherwise it is overwritten with a warning. */
   readonly stopsAt: (record: PathRecord) => boolean
+  /** True if entries that keep changing may be written without a check. */
+  readonly maySkipChecks: boolean
+}
+
+interface Parts extends ConflictPolicy {
+  readonly compare: (records: readonly PathRecord[]) => Promise<Compared>
+  readonly send: (batch: readonly RecordWrite[]) => Promise<unknown>
 }
 
 /**
@@ -37,12 +42,16 @@ interface Parts {
 export async function writeAsCompared(
   batch: readonly RecordWrite[],
   first: Compared,
-  { compare, send, stopsAt }: Parts,
+  { compare, send, stopsAt, maySkipChecks }: Parts,
 ): Promise<void> {
   let latest = first
   let conflicts: RecordWrite[] = []
   for (let attempt = 0; ; attempt++) {
     const isLast = attempt === MAX_ATTEMPTS
+    if (isLast && !maySkipChecks) {
+      const message = 'entries keep changing; --yes writes them even if that overwrites an edit'
+      throw new SkerryError('SKERRY_PRECONDITION_FAILED', 412, message)
+    }
     const unchecked: string[] = []
     const writes = batch.map((write) => {
       const entry = latest.get(write.record!)

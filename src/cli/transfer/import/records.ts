@@ -5,7 +5,7 @@ import { confirm } from '../../confirm.ts'
 import { count, printData, writeErr } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import { type Remote, withQuery } from '../../remote.ts'
-import { writeAsCompared } from './concurrent-writes.ts'
+import { type ConflictPolicy, writeAsCompared } from './concurrent-writes.ts'
 import {
   assertNotNested,
   type Compared,
@@ -77,12 +77,10 @@ export async function importRecords(
   if (takesAway && !options.yes) await confirm('Import all the same?')
   // With `--yes`, it stops only where the same write would have stopped it before the comparison.
   const protectsTables = options.update === true && !options.stocktake?.length
-  await writeAll(
-    effects,
-    file,
-    remote,
-    (record) => !options.yes || (protectsTables && hasChecksums(record)),
-  )
+  await writeAll(effects, file, remote, {
+    stopsAt: (record) => !options.yes || (protectsTables && hasChecksums(record)),
+    maySkipChecks: options.yes === true,
+  })
   const fresh = records.filter(isFresh).length
   const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`
   writeErr(`${counted} imported${added}\n`)
@@ -243,7 +241,7 @@ async function writeAll(
   { writes, compared }: Effects,
   file: string,
   remote: Remote,
-  stopsAt: (record: PathRecord) => boolean,
+  policy: ConflictPolicy,
 ): Promise<void> {
   const progress = new Progress('records', writes.length)
   let done = 0
@@ -252,7 +250,7 @@ async function writeAll(
     const written = compared
       ? writeAsCompared(batch, compared, {
           send,
-          stopsAt,
+          ...policy,
           compare: (records) => compare(records, remote),
         })
       : send(batch)
