@@ -90,7 +90,8 @@ function parseBody(body: string, isUnlimited: boolean): unknown {
 function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents: boolean): void {
   const idIn = ({ body, query }: FastifyRequest): string => {
     const ownId = membership.uncheckedCluster.options.id
-    const { force: _, ...fields } = fieldsOf(body ?? {})
+    const fields = { ...fieldsOf(body ?? {}) }
+    delete fields['force']
     const sources = [fields, query as Query]
     return textOf(memberAsked(sources, ownId), 'id')
   }

@@ -137,21 +137,22 @@ test('a field that a read filter hides is protected, but only an admin gets its 
 })
 
 test('among constant sales, an edit before any attempt stops an update', async () => {
-  const { state, command, held } = await shop()
+  const { url, state, command, held } = await shop()
+  const [lamp, mug] = (await editedExport(url, 'a.csv')).match(/at \S+Z \w+/g)!
   let attemptsLeft = 0
   beforeBatches(state, async () => {
     await state.add('articles/2', { left: -1 })
     if (--attemptsLeft === 0) await state.patch('articles/1', { price: 12 })
   })
   // The new field of the mug can't be tested, so the batch needs all attempts.
-  const table = '$path,price:number,note\narticles/1,9,\narticles/2,4,new\n'
+  const table = `$path,price:number,note,$updated\narticles/1,9,,${lamp}\narticles/2,4,new,${mug}\n`
   for (const attempt of [2, 3, 4]) {
     attemptsLeft = attempt
-    const { code } = await runAnswering('yes', command(table, '--update'))
+    const { code } = await run(command(table, '--update', '--yes'))
     expect([code, await held()]).toMatchObject([1, [{ price: 12 }, {}]])
     await state.patch('articles/1', { price: 10 })
   }
-  const { stderr } = await runAnswering('yes', command(table, '--update'))
+  const { stderr } = await run(command(table, '--update', '--yes'))
   expect(stderr).toContain("may have overwritten a simultaneous edit of 'articles/2'\n")
   expect(await held()).toMatchObject([{ price: 9 }, { note: 'new' }])
 })
