@@ -54,3 +54,16 @@ test('of two members with progress, the lowest id continues', async () => {
   await until(() => onA.mock.calls.length === 2 && awaitedBy(b) === 'a')
   expect(onB).toHaveBeenCalledTimes(1)
 })
+
+test('an unshared consumer with a URL stays on its member through a reset', async () => {
+  const { a, b } = await pair()
+  const fromA = vi.fn(async () => {})
+  const fromB = vi.fn(async () => {})
+  b.events.consumeByUrl('billing', { ...FAST, host: 'books', send: fromB })
+  await until(() => fromB.mock.calls.length === 1)
+  a.events.consumeByUrl('billing', { ...FAST, host: 'books', send: fromA })
+  await until(() => awaitedBy(a) === 'b')
+  await b.events.resetUrlConsumer('billing', 'start')
+  await until(() => fromB.mock.calls.length === 2)
+  expect([awaitedBy(a), fromA.mock.calls]).toEqual(['b', []])
+})

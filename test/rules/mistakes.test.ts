@@ -532,7 +532,7 @@ describe('events and cluster', () => {
       const asking = post('events/decommission', { id: 'gone' }, { 'content-type': type })(node)
       await expect(asking).rejects.toMatchObject(refusal('MEMBER_UNKNOWN'))
     }
-    await post('cluster/leave?id=other')(node)
+    await post('cluster/leave?id=other', { force: true })(node)
     expect(node.cluster.status().members.map(({ id }) => id)).toEqual(['own'])
     expect((await node.events.scan().next()).done).toBe(true)
   })
