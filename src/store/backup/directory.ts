@@ -57,7 +57,9 @@ async function isVacant(dir: string): Promise<boolean> {
 
 /** True if the directory holds database files of this or an earlier release, even incomplete ones. */
 export async function holdsData(dir: string): Promise<boolean> {
-  return (await readdir(dir)).some((name) => /^(CURRENT$|data\.|MANIFEST-)/.test(name))
+  // A failed restore can leave the lock behind.
+  const names = (await readdir(dir)).filter((name) => name !== LOCK)
+  return names.some((name) => /^(CURRENT$|data\.|MANIFEST-)/.test(name))
 }
 
 /** True if a node would create a new store in this directory. One that can't be read fails when it is opened. */

@@ -3,6 +3,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -33,6 +34,27 @@ test('a lone node refuses to start empty beside its backups, until they are rest
   node.data = join(scratchDir(), 'missing')
   await expect(node.start()).rejects.toThrow('--backup-dir')
   renameSync(node.dir, scratchDir())
+  await node.start()
+})
+
+test('a node does not start empty after a restore has failed at its token file', async () => {
+  const tokenFile = join(scratchDir(), 'tokens.json')
+  writeFileSync(tokenFile, '{ "tokens": [] }')
+  const node = await new ScheduledNode().start({}, { tokenFile })
+  const backup = await node.next()
+  node.data = scratchDir()
+  const flags = ['--data', node.data, '--token-file', join(tokenFile, 'below-a-file')]
+  expect((await run(['restore', backup, ...flags])).stderr).toContain('SKERRY_FILE_FAILED')
+  await expect(node.start()).rejects.toMatchObject({ code: 'SKERRY_EMPTY_START' })
+})
+
+test('an unreadable backup prevents an empty start, and an unfinished one does not', async () => {
+  const node = await new ScheduledNode().start()
+  const manifest = join(await node.next(), 'backup.json')
+  node.data = scratchDir()
+  writeFileSync(manifest, '{')
+  await expect(node.start()).rejects.toMatchObject({ code: 'SKERRY_EMPTY_START' })
+  rmSync(manifest)
   await node.start()
 })
 

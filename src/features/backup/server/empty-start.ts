@@ -1,20 +1,38 @@
+import { access } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { isOfEmptyStart } from '../../../server/backup/backup.ts'
-import { type DatedBackup, datedBackups } from './rotation.ts'
+import { isOfEmptyStart, MANIFEST_FILE } from '../../../server/backup/backup.ts'
+import { type DatedBackup, datedBackups, datedFolders } from './rotation.ts'
 
 /**
  * Refuses a new store beside backups. Its disk may only be unmounted, and its backups would pass for the newest data.
  * @throws SKERRY_EMPTY_START, SKERRY_FILE_FAILED
  */
 export async function assertNoBackups(dir: string): Promise<void> {
-  const all = await datedBackups(dir).catch((error: NodeJS.ErrnoException) => {
+  const name = await findBackupToRestore(dir).catch((error: NodeJS.ErrnoException) => {
     // A file holds no backups, and the schedule reports it.
-    if (error.code === 'ENOTDIR') return []
+    if (error.code === 'ENOTDIR') return undefined
     throw skerryErrorFrom(error, 'FILE_FAILED', dir, messageOf(error))
   })
+  if (name !== undefined) throw skerryError('EMPTY_START', join(resolve(dir), name))
+}
+
+async function findBackupToRestore(dir: string): Promise<string | undefined> {
+  const all = await datedBackups(dir)
   const best = all.findLast(({ manifest }) => !isOfEmptyStart(manifest)) ?? all.at(-1)
-  if (best) throw skerryError('EMPTY_START', join(resolve(dir), best.name))
+  return best?.name ?? findUnreadableBackup(dir)
+}
+
+/** Finds a backup whose manifest is damaged or belongs to another user. An unfinished one has no manifest. */
+async function findUnreadableBackup(dir: string): Promise<string | undefined> {
+  for (const name of (await datedFolders(dir)).toReversed()) {
+    const mayBeFinished = await access(join(dir, name, MANIFEST_FILE)).then(
+      () => true,
+      (error: NodeJS.ErrnoException) => error.code !== 'ENOENT',
+    )
+    if (mayBeFinished) return name
+  }
+  return undefined
 }
 
 /**
