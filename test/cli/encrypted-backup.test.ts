@@ -82,7 +82,7 @@ test('--keep removes only backups with the same recipients, and none if the new 
   await node.close()
   rmSync(`${data}/files`, { recursive: true })
   kept.push(await night(a, b))
-  expect(kept[3]!.stderr).toContain('No older backup was removed')
+  expect(kept[3]!.stderr).toContain('Older backups stay')
   expect(readdirSync(parent)).toEqual(names())
   expect(markersIn(kept[3]!.dir, MARKERS)).toEqual([])
 })

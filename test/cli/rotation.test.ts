@@ -113,7 +113,7 @@ test('none is removed for a backup of a stopped node that has lost records, or o
   database.exec("INSERT INTO losses VALUES ('the database has gaps', 1)")
   database.close()
   for (let night = 0; night < 2; night++)
-    expect((await run(command)).stderr).toContain('No older backup was removed')
+    expect((await run(command)).stderr).toContain('Older backups stay')
   expect(await readdir(parent)).toContain(name)
 })
 

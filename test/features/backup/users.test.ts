@@ -166,8 +166,10 @@ test.each([
   ['--UU', [0, 1]],
   ['--xx-', [0, 2]],
   ['--x', []],
+  ['--xxx', [2]],
+  ['-yyxx', []],
 ])(
-  'of the backups %s, where U has users and x lacks a record, keeping two removes %j',
+  'of the backups %s, where U has users and x and y each lack a record, keeping two removes %j',
   async (kinds, days) => {
     const dir = scratchDir()
     const backups = Array.from(kinds, (kind, day) => {
@@ -175,7 +177,7 @@ test.each([
       const manifest = {
         node: 'a',
         ...(kind === 'U' && { users: { tokens: '' } }),
-        ...(kind === 'x' && { damaged: ['a'] }),
+        ...('xy'.includes(kind) && { damaged: [kind] }),
       } as BackupManifest
       mkdirSync(`${dir}/${name}`)
       writeFileSync(`${dir}/${name}/backup.json`, JSON.stringify(manifest))

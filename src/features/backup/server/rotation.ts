@@ -1,8 +1,10 @@
 import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import {
   type AnyManifest,
   describeGaps,
+  gapsIn,
   MANIFEST_FILE,
   CONTENT_FILES,
   RECORDS_FILES,
@@ -21,7 +23,7 @@ export interface Rotation {
   readonly otherRecipients?: readonly string[]
   /** The backups with users, if the new one has none. These stay too. */
   readonly withUsers?: readonly string[]
-  /** The reason why no backup was removed, if the new backup can't replace the old ones. */
+  /** The reason why older backups stay, if the new one may lack something that they have. */
   readonly keptBecause?: string
 }
 
@@ -86,9 +88,10 @@ export async function rotate(
     ...(withUsers.length > 0 && { withUsers }),
   }
   const keptBecause = faultOf(manifest)
-  if (keptBecause !== undefined) return { removed: [], ...listed, keptBecause }
+  // Lasting damage would otherwise fill the disk with backups that all lack the same.
+  const replaceable = keptBecause ? own.filter((other) => lacksSame(other.manifest, manifest)) : own
   // Keep later backups, or two simultaneous runs would remove each other's backup.
-  const older = own.filter((other) => other.name < name)
+  const older = replaceable.filter((other) => other.name < name)
   const newest = (all: DatedBackup[]) => all.toReversed().slice(0, keep - 1)
   // Count the complete backups apart, and those with users, so that none is displaced by one that lacks something.
   const complete = older.filter((each) => describeGaps(each.manifest) === undefined)
@@ -99,7 +102,19 @@ export async function rotate(
   const kept = new Set(groups.flatMap(newest))
   const removed = older.filter((each) => !kept.has(each))
   for (const old of removed) await remove(join(parent, old.name), old.manifest)
-  return { removed: removed.map((each) => each.name), ...listed }
+  return {
+    removed: removed.map((each) => each.name),
+    ...listed,
+    ...(keptBecause && { keptBecause }),
+  }
+}
+
+/** False after a loss or an empty start, whose extent is unknown. An encrypted backup has only the number of its gaps. */
+function lacksSame(older: AnyManifest, newer: AnyManifest): boolean {
+  if (newer.loss !== undefined || newer.beganEmpty) return false
+  const listGaps = (manifest: AnyManifest) =>
+    manifest.format === 3 ? gapsIn(manifest) : [manifest.damaged, manifest.faultyFiles]
+  return isDeepStrictEqual(listGaps(older), listGaps(newer))
 }
 
 export function recipientsOf(manifest: AnyManifest): string {

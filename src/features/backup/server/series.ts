@@ -21,7 +21,7 @@ export interface Taken {
   readonly startedMs: number
   /** The reason why it lacks the users that it should have. */
   readonly usersError?: string | undefined
-  /** The reason why it has replaced no older backup. */
+  /** The reason why older backups stay beside it. */
   readonly keptBecause?: string | undefined
 }
 
