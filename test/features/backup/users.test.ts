@@ -42,6 +42,15 @@ async function keyPair() {
   return { identity, encryptTo: await identityToRecipient(secret) }
 }
 
+test('a schedule writes no plain backup after an encrypted one', async () => {
+  const { encryptTo } = await keyPair()
+  const node = await new ScheduledNode().start({ encryptTo })
+  const encrypted = await node.next()
+  await node.start()
+  await expect.poll(node.findings).toContain("set 'backup.encryptTo'")
+  expect(await node.folders()).toEqual([encrypted])
+})
+
 test('encrypted users are restored for their owner only, and can sign in', async () => {
   const { identity, encryptTo } = await keyPair()
   const { node, folder, data, file, restore, secrets } = await backedUp({

@@ -16,6 +16,9 @@ import { type BackupOptions, DEFAULT_KEEP } from './table.ts'
 import { writeDated } from './unfinished-backups.ts'
 import { addToBackup, readUserFiles } from '../../../server/backup/users.ts'
 
+const UNENCRYPTED =
+  "the last backup is encrypted, and the next would not be; set 'backup.encryptTo' (--backup-encrypt-to), or move the encrypted backups away"
+
 /** A stored backup of the schedule. */
 export interface Taken {
   readonly startedMs: number
@@ -41,6 +44,7 @@ export class BackupSeries {
   readonly #encryption: BackupEncryption | undefined
   readonly #epochAtStart: string
   #beforeEmptyStart: readonly string[] = []
+  #isLastEncrypted = false
 
   /** @throws SKERRY_OPTION_INVALID */
   static async open(context: NodeContext, options: BackupOptions): Promise<BackupSeries> {
@@ -72,6 +76,7 @@ export class BackupSeries {
   /** Reads the directory, and resolves to the last backup of the node's data that meets the options. */
   async scan(nowMs: number): Promise<Taken | undefined> {
     const all = await datedBackups(this.dir)
+    this.#isLastEncrypted = all.at(-1)?.manifest.format === 3
     const { epoch } = this.#context.store
     const own = all.filter(({ manifest }) => manifest.epoch === epoch)
     const beganEmpty = own.length === 0 && (await this.#beganEmpty())
@@ -113,6 +118,8 @@ export class BackupSeries {
   /** Writes a backup, and removes those that it replaces. Call {@link scan} first. */
   async add(bytes: AsyncIterable<Uint8Array>, startedMs: number): Promise<Written> {
     const [{ logger }, encryption] = [this.#context.options, this.#encryption]
+    // The folder may be copied to where others can read it.
+    if (this.#isLastEncrypted && !encryption) throw new Error(UNENCRYPTED)
     const name = datedName(new Date(startedMs))
     const folder = join(this.dir, name)
     let usersError: string | undefined
