@@ -288,7 +288,9 @@ test('the help of serve has all options, in the groups of docs/reference/options
   const listed = page.matchAll(/^## (.+)$|^\| `(--[a-z-]+)/gm)
   const namesIn = (found: Iterable<RegExpExecArray>) =>
     [...found].map(([, group, flag]) => group ?? flag)
-  expect(namesIn(shown).filter((name) => name !== '--config')).toEqual(namesIn(listed))
+  // The page names a negated flag in the row of its option.
+  const hasRow = (name = '') => name !== '--config' && !name.startsWith('--no-')
+  expect(namesIn(shown).filter(hasRow)).toEqual(namesIn(listed))
 })
 
 test('the help of serve begins with the common flags, and lists each flag once', () => {
@@ -302,7 +304,9 @@ test('the help of serve begins with the common flags, and lists each flag once',
   const expected = Object.entries<Option>(serveOptions).flatMap(([name, { flag = name, kind }]) =>
     flag !== false && kind.parse ? [flagOf(flag)] : [],
   )
-  expect([...flagsIn(help)].sort()).toEqual([...expected, '--config'].sort())
+  expect([...flagsIn(help)].sort()).toEqual(
+    [...expected, '--config', '--no-backup-with-users'].sort(),
+  )
 })
 
 test('on a terminal the log is in words', () => {

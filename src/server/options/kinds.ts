@@ -50,6 +50,7 @@ export const toggle: Kind<boolean, boolean> = {
 export function alwaysOn(removed: Removed): Kind<boolean, boolean> {
   return {
     ...toggle,
+    schema: { const: true },
     read(name, given) {
       if (given === false) throw removedError(removed, `${name}: false`)
       return toggle.read(name, given)
