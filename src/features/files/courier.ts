@@ -37,6 +37,12 @@ interface Job {
   answered?: (hasIt: boolean) => void
 }
 
+export interface RefusedTransfer {
+  /** `wanted` if this node asks for the file, and `owed` if it sends it. */
+  readonly fact: Fact
+  readonly code: string
+}
+
 /**
  * Sends one link's requests for files. It waits for each answer before the next request, so that entries never queue
  * behind more than one piece.
@@ -67,6 +73,14 @@ export class Courier {
   /** The error of some job that waits for another try. */
   get refusal(): string | undefined {
     return this.#refused.values().next().value?.refusal
+  }
+
+  /** Lists the transfers of files that have failed, and wait for another try. */
+  get refused(): RefusedTransfer[] {
+    const { open } = this.#context.ledger
+    return [...this.#refused]
+      .filter(({ name, fact }) => (fact.kind === 'wanted' ? open.has(name) : !fact.owner))
+      .map(({ fact, refusal }) => ({ fact, code: refusal! }))
   }
 
   /** Lists the wanted files that the peer may have, or has promised. */
@@ -249,7 +263,7 @@ export class Courier {
     const { ledger } = this.#context
     if (this.#isToLeader) await ledger.inTurn(() => ledger.save([], [job.fact]))
     this.#end(job)
-    if (this.#isToLeader) this.#context.changed()
+    if (this.#isToLeader || this.#retries > 0) this.#context.changed()
     if (this.#jobs.size === 0) this.#retries = 0
   }
 

@@ -1,6 +1,7 @@
 import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
 import { counted, sizeWords } from '../../core/fleet/format.ts'
 import type { FileContext } from './context.ts'
+import type { RefusedTransfer } from './courier.ts'
 import type { Fact } from './ledger.ts'
 import { lostFiles, unattachedFiles } from './losses.ts'
 
@@ -16,6 +17,8 @@ const REMEDIES: Readonly<Record<string, string>> = {
   SKERRY_FILE_DAMAGED: 'Its bytes are damaged on this node: put the file again.',
   SKERRY_FILE_FAILED: 'Its bytes are gone from this node, or a disk fails: put the file again.',
 }
+
+const RETRIES = 'The node tries again at each new link, and at least once an hour.'
 
 /** The delivery state of the files that this node has yet to send to its leaders. */
 export interface Deliveries {
@@ -53,9 +56,35 @@ export function diagnoseFiles(context: FileContext, deliveries: Deliveries): Dia
   const finding: Finding = {
     ...{ kind: 'files', urgency: 'now', node: store.nodeId, paths: [first.path] },
     says: `has ${counted(stuck.size, 'file')} that its leader does not get: ${first.code} at ${first.path}.`,
-    advice: `${REMEDIES[first.code] ?? 'The log has the reason.'} The node tries again at each new link, and at least once an hour.`,
+    advice: `${REMEDIES[first.code] ?? 'The log has the reason.'} ${RETRIES}`,
   }
   return { findings: [finding], onlyHere }
+}
+
+/** Reports the files that have no second copy, since their transfer to or from an equal peer fails. */
+export function diagnoseRefusals(
+  { store }: FileContext,
+  peer: string,
+  refused: readonly RefusedTransfer[],
+): Finding[] {
+  const [first] = refused
+  if (first === undefined) return []
+  const { code, fact } = first
+  const files = new Set(refused.map((one) => one.fact.file))
+  const receiver = fact.kind === 'wanted' ? store.nodeId : peer
+  const remedies: Readonly<Record<string, string>> = {
+    SKERRY_FILE_TOO_LARGE: `Raise --max-file-bytes at ${receiver}.`,
+    SKERRY_FILES_FULL: `Make room on the disk of ${receiver}, or narrow its --keep-files.`,
+  }
+  const finding: Finding = {
+    kind: 'files',
+    urgency: 'now',
+    node: store.nodeId,
+    paths: [fact.path!],
+    says: `can't exchange ${counted(files.size, 'file')} with its peer ${peer}: ${code} at ${fact.path}.`,
+    advice: `${remedies[code] ?? 'The logs of both have the reason.'} ${RETRIES}`,
+  }
+  return [finding]
 }
 
 /** Reports the files that this node has lost, and that no peer has sent back. */
