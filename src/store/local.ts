@@ -371,7 +371,8 @@ export class LocalStore implements port.Store {
 
   async collect(rule: port.CollectionRule): Promise<number> {
     const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
-    const collected = await new Collection({ ...parts, submit: this.#submit }).run(rule)
+    const undated = this.#undatedBound
+    const collected = await new Collection({ ...parts, undated, submit: this.#submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)
     return collected
   }
@@ -391,7 +392,12 @@ export class LocalStore implements port.Store {
     return this.#horizons.list()
   }
 
-  async datePurges(paths: readonly string[]): Promise<(path: string) => bigint> {
+  /** Bounds the timestamps of the purged tombstones of a store that has not dated any purge yet. */
+  get #undatedBound(): bigint {
+    return this.#purgedSeq > 0 ? this.lastStampAtStart : 0n
+  }
+
+  async datePurges(paths: readonly string[]): Promise<port.PurgeDates> {
     const log = new PurgeLog(new Staging(this.#seq, this.epoch, []), {
       note: (key) => this.#engine.get(key),
       hash: this.#env.hash,
@@ -400,9 +406,13 @@ export class LocalStore implements port.Store {
     })
     const logged = await log.horizonsOf(paths)
     const unshared = log.unsharedHorizon
-    return (path) => {
-      const isShared = this.horizons().some(({ key }) => matches(key, path))
-      return isShared || logged(path) > unshared ? logged(path) : unshared
+    const horizons = this.horizons()
+    return {
+      undated: log.undatedHorizon ?? this.#undatedBound,
+      newestAt(path) {
+        const isShared = horizons.some(({ key }) => matches(key, path))
+        return isShared || logged(path) > unshared ? logged(path) : unshared
+      },
     }
   }
 

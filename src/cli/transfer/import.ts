@@ -163,7 +163,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
     )
   if (leftOut > 0)
     writeErr(
-      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take one, import again with --revive --key PATH\n`,
+      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take them, import again with --revive, and with --key PATH for only one\n`,
     )
   if (leftOut > 0 && !flags.skipDeleted) process.exitCode = 1
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)

@@ -28,6 +28,8 @@ const HEAD_KEY = metadataKey(`${RECORD.purged}head`)
 
 const UNSHARED_KEY = metadataKey(`${RECORD.purged}unshared`)
 
+const UNDATED_KEY = metadataKey(`${RECORD.purged}undated`)
+
 type Context = Pick<GroupContext, 'note' | 'hash' | 'horizons' | 'slice'>
 
 interface Head {
@@ -88,6 +90,18 @@ export class PurgeLog {
   /** The newest timestamp among the purged tombstones of paths that were not replicated; 0 if there is none. */
   get unsharedHorizon(): bigint {
     return readTimestamp(this.#read(UNSHARED_KEY)?.[0] ?? 0n, 'timestamp')
+  }
+
+  /** Records once up to which timestamp an earlier release may have purged tombstones without dating them. */
+  beginDating(undated: bigint): void {
+    if (this.undatedHorizon === undefined)
+      this.#group.keep({ key: UNDATED_KEY, value: pack([undated]) })
+  }
+
+  /** The timestamp that {@link beginDating} has recorded, if any. */
+  get undatedHorizon(): bigint | undefined {
+    const record = this.#read(UNDATED_KEY)
+    return record && readTimestamp(record[0], 'timestamp')
   }
 
   /**

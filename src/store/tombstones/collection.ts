@@ -24,6 +24,8 @@ export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly ledger: PeerPositions
   readonly horizons: Horizons
+  /** Bounds the timestamps of the tombstones that were purged before the purge log began to date them. */
+  readonly undated: bigint
   /** Queues `run` for the next group commit. */
   submit<T>(run: (group: Group) => T): Promise<T>
 }
@@ -124,6 +126,7 @@ export class Collection {
         raised.set(key, { key, stamp: noted, seq: Math.max(seq, before.seq) })
       }
     }
+    if (gone.length > 0) group.purgeLog.beginDating(this.#parts.undated)
     group.purgeLog.add([...logged], () => horizons.raise(group, [...raised.values()]))
     group.purgeLog.addUnshared(gone.filter((purged) => !logged.has(purged)))
     return gone.length

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { beforeBatches, editedExport, LAMP, MUG, PRICES, shop } from './updated-shop.ts'
 
@@ -57,3 +59,27 @@ test.for([['**'], []])(
     expect(await state.keys('notes/*')).toEqual(['notes/gone'])
   },
 )
+
+test.for([
+  ['this release', ['notes/gone']],
+  ['0.8.0', ['notes/gone', 'notes/other']],
+] as const)('after a purge by %s and a restart, an import leaves out %j', async ([by, leftOut]) => {
+  const data = scratchDir()
+  const file = `${scratchDir()}/all.ndjson`
+  const source = await runningNode()
+  for (const path of ['notes/gone', 'notes/other']) await source.state.set(path, 1)
+  await run(['export', file, '--url', source.url])
+  const purge = async ({ state, store }: Server, path: string) => {
+    await state.set(path, 2)
+    await state.delete(path)
+    expect(await store.collect({ waitFor: [], expired: 0n, keys: ['**'], linked: false })).toBe(1)
+  }
+  const create = by === '0.8.0' ? (await releasedBuild('abd2df5e')).createServer : createServer
+  const before = await create({ port: 0, data })
+  await purge(before, 'notes/gone')
+  await before.close()
+  const node = await runningNode({ memory: false, data })
+  await purge(node, 'drafts/1')
+  const { stderr } = await run(['import', file, '--url', node.url])
+  expect(stderr.match(/(?<=left out\t).*/g)).toEqual(leftOut)
+})

@@ -9,31 +9,24 @@ export async function possibleRevivals(
   store: Store,
   slice: TimeSlice,
 ): Promise<Entry[]> {
+  if (store.purgedSeq === 0 && store.horizons().every(({ stamp }) => stamp === 0n)) return []
+  const dates = await store.datePurges(entries.map(({ path }) => path))
+  const { undated } = dates
   const horizons = new Patterns<{ pattern: string; stamp: bigint }>()
   // Horizons are dated only for shared paths, and only once the node has a peer.
-  const undated = store.purgedSeq ? store.lastStampAtStart : 0n
   for (const { key, stamp, seq } of store.horizons())
     horizons.add({ pattern: key, stamp: stamp === 0n && seq > 0 ? undated : stamp })
-  const isBelowHorizon = ({ path, created }: Entry): boolean => {
-    const matching = [...horizons.matching(path)]
-    return matching.length > 0 ? matching.some(({ stamp }) => created <= stamp) : created <= undated
+  const mayBeUndated = (entry: Entry): boolean => {
+    if (timestampOf(entry) > undated) return false
+    const matching = [...horizons.matching(entry.path)]
+    return matching.length === 0 || matching.some(({ stamp }) => entry.created <= stamp)
   }
-  // An entry from after the start may be of another data directory of this node, so its own path decides.
-  const recent = entries.filter(
-    (entry) => !predatesStart(entry, store) && (store.purgedSeq > 0 || isBelowHorizon(entry)),
-  )
-  const purgedAt = recent.length > 0 && (await store.datePurges?.(recent.map(({ path }) => path)))
-  const dated = new Set(recent)
-  const old = entries.filter((entry) =>
-    purgedAt && dated.has(entry) ? entry.created <= purgedAt(entry.path) : isBelowHorizon(entry),
+  const old = entries.filter(
+    (entry) => entry.created <= dates.newestAt(entry.path) || mayBeUndated(entry),
   )
   const found: Entry[] = []
   await slice.each(old, async (entry) => {
     if ((await store.newest(entry.path)) === undefined) found.push(entry)
   })
   return found
-}
-
-function predatesStart(entry: Entry, store: Store): boolean {
-  return timestampOf(entry) <= store.lastStampAtStart
 }
