@@ -16,8 +16,12 @@ export interface Operation {
   place?: number
   /** The calls on whose guesses it builds. */
   bases: readonly Operation[]
+  /** The held calls whose guesses it touches. It does not wait for them, but shares the refusal of their retry. */
+  heldBases: readonly Operation[]
   /** True once the device has stored a final refusal. */
   isRefused: boolean
+  /** True while the call has failed for its user, and waits for a retry without its guess. */
+  isHeld: boolean
   hasTakenEffect: boolean
   /** The reasons for which the model would have refused it at some time. */
   readonly reasons: Set<string>
@@ -61,7 +65,9 @@ export class Ledger {
       user,
       writes: [],
       bases: [],
+      heldBases: [],
       isRefused: false,
+      isHeld: false,
       hasTakenEffect: false,
       reasons: new Set(),
     }
@@ -75,8 +81,11 @@ export class Ledger {
       const operation = this.get(ticket)!
       if (operation.user !== user) continue
       if (row.includes('SKERRY_ACTION_REFUSED')) operation.isRefused = true
+      operation.isHeld = row.includes('"hasFailed":true') && row.includes('"error":')
       if (operation.place !== undefined) continue
-      operation.bases = this.all.filter((earlier) => buildsOn(operation, earlier))
+      const touched = this.all.filter((earlier) => buildsOn(operation, earlier))
+      operation.bases = touched.filter(({ isHeld }) => !isHeld)
+      operation.heldBases = touched.filter(({ isHeld }) => isHeld)
       operation.place = this.#places++
     }
   }

@@ -52,10 +52,11 @@ function competes(
 }
 
 function isJustified(operation: Operation, error: Refusal, model: Model): boolean {
-  const { name, args, bases, reasons } = operation
+  const { name, args, bases, heldBases, reasons } = operation
   const { code, reason, message } = error
   const isFinal = code === 'SKERRY_ACTION_REFUSED'
-  if (reason === 'built-on-action') return isFinal && bases.some(({ isRefused }) => isRefused)
+  if (reason === 'built-on-action')
+    return isFinal && [...bases, ...heldBases].some(({ isRefused }) => isRefused)
   if (name === 'edit') return code === 'SKERRY_NOT_FOUND' && !model.bookings.has(args.id)
   if (isHopeless(operation)) return code === 'SKERRY_ACTION_FAILED'
   return isFinal && reasons.has(message)
