@@ -68,7 +68,7 @@ async function site() {
 async function scene(context: TestContext, engine: BrowserEngine = webKit) {
   const whyMissing = engine.whyMissing()
   if (whyMissing !== undefined) context.skip(whyMissing)
-  const node = await runningNode({ allowedOrigins: ['*'] })
+  const node = await runningNode({ allowedOrigins: ['*'], insecure: true })
   await node.state.set('stock/lamp', { sold: 0 })
   const line = await Cutter.open(Number(new URL(node.url).port))
   const { port, ...page } = await site()

@@ -156,7 +156,7 @@ test('of a page with large values the first ones are read, and the others named'
 test('recent deletes are listed newest first with their restorable values, for users who may read them', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const token = 'ada-0123456789abcdef'
-  const permissions = [{ verbs: ['read'], paths: ['docs/*'] }]
+  const permissions = [{ verbs: ['read', 'history'], paths: ['docs/*'] }]
   await writeFile(
     tokenFile,
     JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),

@@ -126,7 +126,7 @@ async function guarded(): Promise<ServerOptions> {
   const tokenFile = `${await directory()}/tokens.json`
   const reads = { verbs: ['read'], paths: ['open/*'] }
   const tokens = [
-    { name: 'clerk', token: CLERK, rights: [reads, { verbs: ['monitor'] }] },
+    { name: 'clerk', token: CLERK, rights: [reads, { verbs: ['monitor', 'history'] }] },
     { name: 'reader', token: READER, rights: [reads] },
   ]
   await writeFile(tokenFile, JSON.stringify({ tokens }))

@@ -76,7 +76,9 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     )
     expect(new Set(await waysThatTell(await office(), 'owner', LEAK))).toEqual(
       new Set([
-        ...urls.flatMap((url) => [url, `socket ${url}`]),
+        ...urls,
+        // The socket of a list refuses `count`.
+        ...urls.filter((url) => !url.endsWith('*?count')).map((url) => `socket ${url}`),
         '/_skerry/files/wages/ada',
         'get wages/ada',
         ...['wages/ada', 'wages/*', '*/*', FOUND, COUNTED].flatMap((path) => [

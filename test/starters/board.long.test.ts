@@ -254,7 +254,8 @@ test(
     await texts('.card:not(.pending) strong').toContain('Made today')
 
     await kill()
-    rmSync(join(dir, 'data/node'), { recursive: true })
+    for (const lost of ['data/node', 'backups'])
+      rmSync(join(dir, lost), { recursive: true, force: true })
     await start(dir, env)
     await page.reload()
     await signIn(page, 'bob', passwordIn(dir, 'bob'))
