@@ -22,6 +22,8 @@ export interface Operation {
   isRefused: boolean
   /** True while the call has failed for its user, and waits for a retry without its guess. */
   isHeld: boolean
+  /** The place of the first operation after its latest error. */
+  placeAfterError?: number
   hasTakenEffect: boolean
   /** The reasons for which the model would have refused it at some time. */
   readonly reasons: Set<string>
@@ -81,12 +83,25 @@ export class Ledger {
       const operation = this.get(ticket)!
       if (operation.user !== user) continue
       if (row.includes('SKERRY_ACTION_REFUSED')) operation.isRefused = true
-      operation.isHeld = row.includes('"hasFailed":true') && row.includes('"error":')
+      const hasError = row.includes('"error":')
+      const isHeld = hasError && row.includes('"hasFailed":true')
+      if (isHeld && !operation.isHeld) this.#dropGuess(operation)
+      operation.isHeld = isHeld
+      if (hasError) operation.placeAfterError = this.#places
       if (operation.place !== undefined) continue
       const touched = this.all.filter((earlier) => buildsOn(operation, earlier))
       operation.bases = touched.filter(({ isHeld }) => !isHeld)
       operation.heldBases = touched.filter(({ isHeld }) => isHeld)
       operation.place = this.#places++
+    }
+  }
+
+  /** A device holds a call one transaction after it has stored the error. As with a refusal, the error ends the guess. */
+  #dropGuess(call: Operation): void {
+    for (const later of this.all) {
+      if (!later.bases.includes(call) || later.place! < (call.placeAfterError ?? Infinity)) continue
+      later.bases = later.bases.filter((base) => base !== call)
+      later.heldBases = [...later.heldBases, call]
     }
   }
 }
