@@ -1,14 +1,23 @@
 import { skerryError } from '../core/errors.ts'
 import { writeErr } from './output.ts'
 
-export const YES_FLAG = ['--yes', 'agree without being asked; a script needs this'] as const
+export const YES_FLAG = ['--yes', 'agree without being asked'] as const
+
+/** True if a user is there to answer. A command that does only what its words say goes ahead in a script. */
+export function canAsk({ yes }: { readonly yes?: true | undefined }): boolean {
+  return yes !== true && hasTerminal()
+}
+
+function hasTerminal(): boolean {
+  return process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
+}
 
 /**
  * Asks a question on the terminal.
  * @throws SKERRY_NOT_CONFIRMED for any answer but yes, and if there is no terminal
  */
 export async function confirm(question: string): Promise<void> {
-  if (!process.stdin.isTTY || !process.stderr.isTTY || process.stdin.readableEnded) {
+  if (!hasTerminal()) {
     writeErr(`${question}\n`)
     throw skerryError('NOT_CONFIRMED', 'there is no terminal to ask on; add --yes to agree')
   }

@@ -112,7 +112,7 @@ test.each<[command: string, answer: Answer, asked: string | undefined, lines: re
     'POST /_skerry/withheld {"drop":["a"]}',
     ['{"released":0,"dropped":1}'],
   ],
-  ['history a --restore 1 --yes --json', {}, 'POST /_skerry/history/a {"restore":"1"}', ['{}']],
+  ['history a --restore 1 --json', {}, 'POST /_skerry/history/a {"restore":"1"}', ['{}']],
   ['history a --clear --json', { cleared: 2 }, 'DELETE /_skerry/history/a', ['{"cleared":2}']],
   ['history a/* --clear', { cleared: 2 }, undefined, ['2 histories cleared.']],
   [

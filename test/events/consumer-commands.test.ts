@@ -35,9 +35,7 @@ test('a lone node posts signed events without a worker, and the commands manage 
   books.respond = accept
   expect(await events('replay billing')).toMatchObject({ code: 0 })
   expect((await events(`discard billing ${key}`)).stderr).toContain('no open dead letter')
-  expect((await events('reset billing --from start --yes')).stdout).toContain(
-    'oldest event, as run 1',
-  )
+  expect((await events('reset billing --from start')).stdout).toContain('oldest event, as run 1')
   const accepted = () => books.requests.filter(({ isAccepted }) => isAccepted)
   await expect.poll(accepted, PATIENT).toHaveLength(2)
   for (const { body, headers } of accepted()) new Webhook(books.secret).verify(body, headers)
@@ -46,12 +44,8 @@ test('a lone node posts signed events without a worker, and the commands manage 
     `{"type":"events","data":{"consumer":"billing","run":0,"replay":true,${rest}`,
     `{"type":"events","data":{"consumer":"billing","run":1,${rest}`,
   ])
-  expect((await events('reset other --from now --yes')).stderr).toContain(
-    "runs no consumer 'other'",
-  )
-  expect((await events('forget billing --yes')).stderr).toContain(
-    "Take it out of the option 'consumers'",
-  )
+  expect((await events('reset other --from now')).stderr).toContain("runs no consumer 'other'")
+  expect((await events('forget billing')).stderr).toContain("Take it out of the option 'consumers'")
   expect(() => node.events.consume('billing', () => {})).toThrow("the option 'consumers' has one")
   const shown = JSON.stringify([node.status(), logged, await skerry(node, 'status')])
   expect(shown).not.toMatch(/private-key|whsec_|\[skerry/)

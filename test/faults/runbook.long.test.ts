@@ -100,7 +100,7 @@ test('A mistaken delete or import: entries that are imported from a spare node r
   await complete(node, 0)
   await succeeds('restore', backup, '--data', spare)
   await succeeds('export', file, '--key', 'stock/*', '--url', (await served({ data: spare })).url)
-  await succeeds('import', file, '--into', 'stock/*', '--yes', '--url', leader.url)
+  await succeeds('import', file, '--into', 'stock/*', '--url', leader.url)
   await complete(node)
   expect((await node.state.get('stock/1'))?.data).toBe('of the leader')
   expect((await node.state.get('stock/2'))?.data).toBe('of the node')

@@ -33,6 +33,7 @@ const FILES = {
   'door.jpg': 'a photo',
   'main.js': "import { createServer } from 'skerry'\nconsole.log(createServer)",
   'node.json': '{}',
+  'tokens.json': '{ "tokens": [] }',
   'shop.json': '{ "id": "shop7" }',
 }
 

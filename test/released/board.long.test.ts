@@ -115,7 +115,7 @@ test('a pending recovery goes on, also with a device that does not know of the r
   const node = await board()
   const status = async () => (await ask(node, 'status', '--json')).stdout
   expect(await status()).toContain('devices-ahead')
-  const dryRun = await ask(node, 'recover', '--devices', '--yes', '--dry-run', '--json')
+  const dryRun = await ask(node, 'recover', '--devices', '--dry-run', '--json')
   expect(JSON.parse(dryRun.stdout)).toMatchObject({ absent: [{ user: 'ada', count: 3 }] })
 
   const aside = await device('aside', 'ada', `${RED}/notes/*`)
@@ -130,7 +130,7 @@ test('a pending recovery goes on, also with a device that does not know of the r
   const { sync } = await unaware(node)
   await expect.poll(() => sync.state.setAside).toBe(1)
 
-  expect(await ask(node, 'recover', '--devices', '--yes')).toMatchObject({ code: 0 })
+  expect(await ask(node, 'recover', '--devices')).toMatchObject({ code: 0 })
   expect(await dataAt(node, `${RED}/notes/1`)).toEqual({ text: 'new' })
   expect(await dataAt(node, `${RED}/notes/2`)).toBeUndefined()
   await expectFile(node, `${RED}/notes/3`)

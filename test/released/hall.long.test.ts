@@ -144,7 +144,7 @@ test('a restored node stays paused until its device has returned the effects of 
   const cy = await openDevice(folder, 'cy', 'cy', node)
   await expect.poll(() => cy.sync.state).toMatchObject({ online: true, setAside: 3, pending: 2 })
   expect(await recover(node, '--resume')).toMatchObject({ code: 1 })
-  expect(await recover(node, '--devices', '--yes', '--trust', 'cy', '--wait')).toMatchObject({
+  expect(await recover(node, '--devices', '--trust', 'cy', '--wait')).toMatchObject({
     code: 0,
   })
   expect(await dataAt(node, 'seats/B2')).toEqual({ ticket: 2, by: 'cy' })

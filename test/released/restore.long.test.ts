@@ -29,7 +29,7 @@ async function undoLastWrite({ state }: Server): Promise<void> {
 test('revert and undo find the gap that a restore under 0.3.0 has left in the history', async () => {
   const office = await startOffice(join(await unpack(), 'restored'))
   await expect(undoLastWrite(office)).rejects.toThrow('in a restore')
-  const revert = ['revert', '--yes', 'prices/*', '--since', '1h', '--json', '--url', office.url]
+  const revert = ['revert', 'prices/*', '--since', '1h', '--json', '--url', office.url]
   const { code, stdout } = await run(revert)
   const paths = [{ caveats: ['history-gap'] }, { caveats: [] }]
   expect([code, JSON.parse(stdout)]).toMatchObject([1, { paths }])

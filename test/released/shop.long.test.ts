@@ -16,9 +16,7 @@ import { dataAt } from './stored.ts'
 const NOTES = ['notes/*']
 
 const recover = ({ url }: Server, ...flags: string[]) =>
-  run(['recover', '--devices', '--yes', ...flags, '--url', url], {
-    SKERRY_TOKEN: tokenOf('operator'),
-  })
+  run(['recover', '--devices', ...flags, '--url', url], { SKERRY_TOKEN: tokenOf('operator') })
 
 /** Copies a device's storage. The result opens it, in sync with a node or without any, and closes its last client. */
 function device(folder: string, name: string, keep?: string[]) {

@@ -57,7 +57,7 @@ test('a follower refers a revert of evicted entries to its leader, where it succ
   await shop.state.set('sales/1', { cents: 1 })
   await expect.poll(() => sales(shop)).toEqual([])
   const revert = ({ url }: Server, glob = SALES) =>
-    run(['revert', '--yes', glob, '--since', since, '--url', url])
+    run(['revert', glob, '--since', since, '--url', url])
   const { code, stderr } = await revert(shop)
   expect([code, stderr]).toEqual([1, expect.stringMatching(/evicted .* sales.*at its leader/)])
   expect((await revert(shop, 'other/*')).stderr).toMatch(/^No write matches/)

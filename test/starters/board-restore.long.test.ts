@@ -61,7 +61,7 @@ test(
     expect(await bob.getByText('Work of today').count()).toBe(0)
     await ada.getByText('Work of today').waitFor({ state: 'detached' })
 
-    const { stdout } = await shell(recover!.replace('--devices', '--devices --yes'))
+    const { stdout } = await shell(recover!)
     expect(stdout).toMatch(/added\s+teams\/design\/tasks\/.*All is well/s)
     for (const page of [ada, bob]) await page.getByText('Work of today').waitFor()
   },

@@ -19,9 +19,7 @@ const BLOCKS = Array.from(
 
 /** The recovery that the page links to, and the status that it then expects. */
 export const RECOVERY = [
-  ...read('docs/operate/backup.md')
-    .match(/^skerry recover --devices.*$/gm)!
-    .map((line) => `${line} --yes`),
+  ...read('docs/operate/backup.md').match(/^skerry recover --devices.*$/gm)!,
   'skerry status',
 ].join('\n')
 

@@ -10,7 +10,7 @@ import {
   type Use,
 } from '../../features/accounts/operator-api.ts'
 import type { AccountView, DeletedAccount } from '../../features/accounts/server/operator.ts'
-import { confirm, YES_FLAG } from '../confirm.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { count, escapeLine, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
@@ -148,7 +148,7 @@ async function suspend(
   user: string,
   flags: RemoteFlags & { reason?: string; yes?: true },
 ): Promise<void> {
-  if (!flags.yes) {
+  if (canAsk(flags)) {
     const shown = await post<Found>(flags, 'show', { user })
     if ('isGuest' in shown)
       await confirm("A guest can't sign in again, even after resume. Suspend this one?")
@@ -173,7 +173,7 @@ function nameOf({ id, email }: Account): string {
 
 async function remove(user: string, flags: RemoteFlags & { yes?: true }): Promise<void> {
   const shown = await post<Found>(flags, 'show', { user })
-  if (!('wasDeleted' in shown) && !flags.yes) await confirm(`Delete ${lossOf(shown)}?`)
+  if (!('wasDeleted' in shown) && canAsk(flags)) await confirm(`Delete ${lossOf(shown)}?`)
   // By id, since the address may have passed to another account meanwhile.
   const found = await post<Found>(flags, 'delete', { user: shown.id })
   if ('wasDeleted' in found) return print(`The account ${found.id} was already deleted.`)

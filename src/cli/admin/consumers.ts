@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { consumerRows, type KnownConsumers } from '../../core/fleet/consumers.ts'
 import type { DeadLetter, Settlement } from '../../events/consumers/dead-letter-queue.ts'
-import { confirm, YES_FLAG } from '../confirm.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { count, print, printData } from '../output.ts'
 import { Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { table } from '../table.ts'
@@ -46,7 +46,7 @@ async function list(flags: Flags): Promise<void> {
 }
 
 async function reset(name: string, flags: Flags & { readonly from: string }): Promise<void> {
-  if (!flags.yes)
+  if (canAsk(flags))
     await confirm(
       `Let '${name}' send all events from ${flags.from} on, also those that it has sent, and skip earlier ones that wait?`,
     )
@@ -64,7 +64,7 @@ async function deadLetters(name: string, flags: Flags): Promise<void> {
 }
 
 async function discard(name: string, key: string | undefined, flags: Flags): Promise<void> {
-  if (key === undefined && !flags.yes) await confirm(`Give up all dead letters of '${name}'?`)
+  if (key === undefined && canAsk(flags)) await confirm(`Give up all dead letters of '${name}'?`)
   await settle('discard', name, key, flags)
 }
 
@@ -87,7 +87,7 @@ async function settle(
 }
 
 async function forget(name: string, flags: Flags): Promise<void> {
-  if (!flags.yes) await confirm(`Delete the progress and the dead letters of '${name}'?`)
+  if (canAsk(flags)) await confirm(`Delete the progress and the dead letters of '${name}'?`)
   const text = await post(flags, { name, action: 'forget' })
   if (flags.json) return printData(text)
   const { forgotten } = JSON.parse(text) as { forgotten: boolean }

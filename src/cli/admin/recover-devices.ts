@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { COPY_OUTCOMES, type DeviceRecoveryReport } from '../../core/device-recovery.ts'
 import { counted, countOf } from '../../core/fleet/format.ts'
-import { confirm } from '../confirm.ts'
+import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
 import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 import { shellWord } from '../shell-word.ts'
@@ -40,7 +40,7 @@ export async function recoverFromDevices(
         except,
       }),
     ) as DeviceRecoveryReport
-  if (!dryRun && !flags.yes) {
+  if (!dryRun && canAsk(flags)) {
     const preview = await ask(true)
     if (totalOf(preview) + preview.absent.length + preview.erased.length > 0) {
       writeErr(textOf(preview, flags, 'Planned'))

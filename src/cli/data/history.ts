@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
-import { confirm, YES_FLAG } from '../confirm.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { count, escapeLine, print, printData, writeErr } from '../output.ts'
 import {
   addRemoteFlags,
@@ -90,7 +90,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   const target = `/_skerry/history${targetOf(path)}`
   if ((undo ?? restore) !== undefined) {
     const asked = { body: JSON.stringify({ undo, restore }) }
-    const isAsked = restore !== undefined && !flags.yes
+    const isAsked = restore !== undefined && canAsk(flags)
     const preview = isAsked ? await remote.text('POST', `${target}?dryRun=true`, asked) : '{}'
     if (countsIn(preview))
       await confirm(`This sets back ${countsIn(preview)}. ${ADVICE} Restore all the same?`)

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { naming } from '../../core/errors/excerpt.ts'
 import { assertKey } from '../../core/path.ts'
 import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
-import { confirm, YES_FLAG } from '../confirm.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, escapeLine, print, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
@@ -85,7 +85,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
   const remote = new Remote(flags)
   const since = new Date(pastTimeAt('--since', flags.since)).toISOString()
   let period: Period = { key, since, until: flags.until && untilOf(flags.until), by }
-  if (!dryRun && !flags.yes) {
+  if (!dryRun && canAsk(flags)) {
     const preview = await run(remote, period, true)
     period = { ...period, until: preview.until }
     if (preview.paths.some(isWritten)) {

@@ -7,8 +7,7 @@ type Node = { url: string }
 export const command = ({ url }: Node, ...args: string[]) =>
   ['account', ...args, '--url', url, '--token', OPERATOR] as const
 
-/** Runs `skerry account` as the operator, who agrees to a deletion. */
-export const account = (node: Node, ...args: string[]) =>
-  run(command(node, ...args, ...(args[0] === 'delete' ? ['--yes'] : [])))
+/** Runs `skerry account` as the operator. */
+export const account = (node: Node, ...args: string[]) => run(command(node, ...args))
 
 export const failure = (text: string) => ({ code: 1, stdout: '', stderr: containing(text) })

@@ -128,9 +128,7 @@ test.each(['is deleted', 'expires'])(
       onTestFinished(() => void vi.useRealTimers())
       app = await startApp({ databaseHooks }, { data })
     } else
-      await run(['account', 'delete', '--yes', lost.email, '--url', app.url], {
-        SKERRY_TOKEN: OPERATOR,
-      })
+      await run(['account', 'delete', lost.email, '--url', app.url], { SKERRY_TOKEN: OPERATOR })
     await expect.poll(() => app.node.state.keys()).toEqual([`users/${lost.id}/diary`])
     expect(await lost.write(undefined, app.url)).toBe(401)
     expect((await signUp(app, 'ada')).id).toBe(lost.id)

@@ -28,9 +28,7 @@ test('after a restore, a sign-out asks before it erases the last copies', async 
   expect(await device.account.signOut(ask)).toBe(false)
   expect(ask).toHaveBeenLastCalledWith('unsent')
 
-  const recovery = await run(['recover', '--devices', '--yes', '--url', app.url], {
-    SKERRY_TOKEN: OPERATOR,
-  })
+  const recovery = await run(['recover', '--devices', '--url', app.url], { SKERRY_TOKEN: OPERATOR })
   expect((await app.node.state.get(device.path))?.data, recovery.stderr).toBe(DIARY)
   await expect.poll(() => device.client().sync.state.setAside).toBe(0)
   expect(await device.account.signOut(ask)).toBe(true)

@@ -24,16 +24,16 @@ test("a restore says what is back, and the manual's steps recover a newer user a
   expect(stderr).toContain('Deleted accounts, removed members and old passwords are back')
   const app = await startApp({}, { data, port: before.port })
   expect([await ada.write(), await bob.write(), await bob.tryPassword()]).toEqual([401, 401, 200])
-  await skerry('account', 'delete', '--yes', bob.id)
+  await skerry('account', 'delete', bob.id)
   expect(await bob.write()).toBe('account-deleted')
 
   ada = await signUp(app, 'ada')
   await client.refreshUser()
-  const listing = async () => (await skerry('recover', '--devices', '--yes', '--dry-run')).stdout
+  const listing = async () => (await skerry('recover', '--devices', '--dry-run')).stdout
   await expect.poll(listing).toContain('skipped')
   for (const id of [trip, ada.id]) expect(await listing()).toContain(id)
   await skerry('account', 'restore-team', trip, '--owner', ada.id)
-  await skerry('recover', '--devices', '--yes', '--wait')
+  await skerry('recover', '--devices', '--wait')
   expect((await app.node.state.get(`trips/${trip}/plan`))?.data).toBe('at nine')
 })
 
@@ -65,9 +65,9 @@ test('after a restore, nothing waits for the devices of a deleted account', asyn
   expect(await findingsOf(app)).toContain('Not seen since the restore: 2 devices')
   await phone.close()
 
-  await skerry('account', 'delete', '--yes', bob.id)
+  await skerry('account', 'delete', bob.id)
   await expect.poll(() => findingsOf(app)).not.toMatch(/set aside|refused/)
-  expect((await skerry('recover', '--devices', '--yes', '--wait')).stdout).toContain(
+  expect((await skerry('recover', '--devices', '--wait')).stdout).toContain(
     `erased\ta device\t${bob.id}`,
   )
   const status = await findingsOf(app)

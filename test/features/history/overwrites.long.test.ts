@@ -66,17 +66,10 @@ async function fleet({
       await office.saysSoon(ALL_IS_WELL)
     },
     async warnings() {
-      return (await office.ask('revert', '--yes', 'prices/*', '--since', since, '--dry-run')).stderr
+      return (await office.ask('revert', 'prices/*', '--since', since, '--dry-run')).stderr
     },
     async revert() {
-      const { code, stdout } = await office.ask(
-        'revert',
-        '--yes',
-        'prices/*',
-        '--since',
-        since,
-        '--json',
-      )
+      const { code, stdout } = await office.ask('revert', 'prices/*', '--since', since, '--json')
       const { paths } = JSON.parse(stdout) as { paths: { path: string; offlinePeers?: string[] }[] }
       return [
         code,

@@ -12,14 +12,7 @@ async function beginMistake(office: Office) {
   await expect.poll(nowMs, { interval: 1 }).toBeGreaterThan(sinceMs)
   return async () => {
     const since = new Date(sinceMs).toISOString()
-    const { code, stdout } = await office.ask(
-      'revert',
-      '--yes',
-      'prices/*',
-      '--since',
-      since,
-      '--json',
-    )
+    const { code, stdout } = await office.ask('revert', 'prices/*', '--since', since, '--json')
     const { paths } = JSON.parse(stdout) as RevertPage
     return [code, Object.fromEntries(paths.map(({ path, caveats }) => [path, caveats]))]
   }
@@ -91,7 +84,7 @@ test.each(['edit', 'sales'])(
 test('revert fails at a restored node while a follower may have the rest of the mistake', async () => {
   const [office, data] = [await Office.open({ history: { 'prices/*': 20 } }), scratchDir()]
   let shop = await office.shop('shop', { data })
-  const revert = () => office.ask('revert', '--yes', 'prices/*', '--since', '1h')
+  const revert = () => office.ask('revert', 'prices/*', '--since', '1h')
   const warned = { code: 1, stderr: expect.stringContaining('may remain at shop') as string }
   await office.state.set('prices/lamp', 99)
   await office.saysSoon(ALL_IS_WELL)
@@ -121,9 +114,7 @@ test('a follower that has linked since the restore may be offline during a rever
   await office.saysSoon(ALL_IS_WELL)
   await shop.close()
   await office.start(data)
-  expect(await office.ask('revert', '--yes', 'prices/*', '--since', '1h')).toMatchObject({
-    code: 0,
-  })
+  expect(await office.ask('revert', 'prices/*', '--since', '1h')).toMatchObject({ code: 0 })
 })
 
 test('revert lists offline followers, since it cannot detect a rollback before they link', async () => {
@@ -140,13 +131,13 @@ test('revert lists offline followers, since it cannot detect a rollback before t
   for (const shop of shops) await shop.close()
 
   await office.start(snapshot)
-  const { code, stderr } = await office.ask('revert', '--yes', 'prices/*', '--since', '1h')
+  const { code, stderr } = await office.ask('revert', 'prices/*', '--since', '1h')
   expect([code, stderr]).toEqual([0, expect.stringContaining('only at or behind shop,')])
   // The second run must not take back the work in between.
   const period = /--since \S+ --until \S+/.exec(stderr)![0].split(' ')
   await beginMistake(office)
   await office.state.set('prices/vase', 1)
-  expect(await office.ask('revert', '--yes', 'prices/*', ...period)).toMatchObject({ code: 0 })
+  expect(await office.ask('revert', 'prices/*', ...period)).toMatchObject({ code: 0 })
   expect(await pricesAt(office.server)).toEqual({ 'prices/vase': 1 })
 })
 
@@ -154,7 +145,7 @@ test('revert lists an intermediate node only while one of its followers is offli
   const office = await Office.open({ history: { 'prices/*': 20 } })
   const region = await office.shop('region', { keys: ['prices/*'] })
   const shop = await office.shop('shop', { leader: region.url, keys: ['prices/*'] })
-  const said = async () => (await office.ask('revert', '--yes', 'prices/*', '--since', '1h')).stderr
+  const said = async () => (await office.ask('revert', 'prices/*', '--since', '1h')).stderr
   await office.state.set('prices/lamp', 99)
   await office.saysSoon(/All 3 nodes are linked and in step/)
   expect(await said()).toBe('')

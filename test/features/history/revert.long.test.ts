@@ -12,7 +12,6 @@ test('a delete of more paths than a page holds is reverted whole, while its tomb
   const since = new Date(Number(time)).toISOString()
   const { code, stdout } = await run([
     'revert',
-    '--yes',
     'sales/*',
     '--since',
     since,
@@ -45,7 +44,6 @@ test('unique values return to entries that are on another page than their copies
   await fill('b')
   const command = [
     'revert',
-    '--yes',
     'items/*',
     '--since',
     new Date(Number(time)).toISOString(),

@@ -26,7 +26,7 @@ async function office(options: ServerOptions = {}) {
   const node = await runningNode({ history, ...options })
   for (const name of ['lamp', 'rug']) await node.state.set(`stock/${name}`, LAMP)
   const since = await moment(node)
-  const asking = (...flags: string[]) => [
+  const command = (...flags: string[]) => [
     'revert',
     '**',
     '--since',
@@ -35,19 +35,18 @@ async function office(options: ServerOptions = {}) {
     node.url,
     ...flags,
   ]
-  const command = (...flags: string[]) => asking('--yes', ...flags)
   const held = async () =>
     Object.fromEntries((await node.state.list('stock/*')).map(({ index, data }) => [index, data]))
-  return { node, state: node.state, asking, command, held }
+  return { node, state: node.state, command, held }
 }
 
-test('the asking shows what it will do, asks, keeps later work, and does nothing twice', async () => {
-  const { node, state, asking, held } = await office()
+test('the command shows what it will do, asks, keeps later work, and does nothing twice', async () => {
+  const { node, state, command, held } = await office()
   const { created } = (await state.get('stock/rug'))!
   await state.set(PATH, { price: 1 })
   await state.delete('stock/rug')
   await state.set('stock/typo', {})
-  const args = asking('--until', await moment(node))
+  const args = command('--until', await moment(node))
   await state.add(PATH, { left: -2 })
   await state.patch(PATH, { name: 'Lamp' })
   const { seq } = node.store
@@ -59,7 +58,6 @@ test('the asking shows what it will do, asks, keeps later work, and does nothing
     expect(said).toMatch(/counters among these numbers: price, left.*1 deleted entry/s)
   }
   expect([dry.code, refused.code, node.store.seq]).toEqual([0, 1, seq])
-  expect(await run(args)).toMatchObject({ code: 1, stdout: '' })
   expect((await runAnswering('y', args)).code).toBe(0)
   expect(await held()).toEqual({ lamp: { price: 10, left: 98, name: 'Lamp' }, rug: LAMP })
   expect((await state.get('stock/rug'))!.created).toBe(created)
@@ -98,7 +96,7 @@ test('a period that holds only a revert is explained, and the advice brings the 
   const { stdout } = await run(['history', 'stock/*', '--since', since, '--url', node.url])
   for (const path of new Set(stdout.match(/stock\/\w+/g))) {
     const { version } = (await state.history(path)).versions[1]!
-    await run(['history', path, '--restore', version, '--yes', '--url', node.url])
+    await run(['history', path, '--restore', version, '--url', node.url])
   }
   expect(await held()).toEqual(right)
 })
@@ -115,7 +113,7 @@ test('if two nodes each revert one of two overlapping mistakes, one of them fail
     await node.state.set(path, { price })
     const period = ['--since', since, '--until', await moment(node)]
     await shared(path, price)
-    return ({ url }: Server) => run(['revert', '--yes', path, ...period, '--url', url])
+    return ({ url }: Server) => run(['revert', path, ...period, '--url', url])
   }
   for (const [at, reverter] of nodes.entries()) {
     for (const author of nodes) {
@@ -137,8 +135,7 @@ async function mistakeAt(node: Server, path: string, op: 'set' | 'patch', data: 
   const since = await moment(node)
   await node.state[op](path, data)
   const period = ['--since', since, '--until', await moment(node)]
-  return (...flags: string[]) =>
-    run(['revert', '--yes', path, ...period, '--url', node.url, ...flags])
+  return (...flags: string[]) => run(['revert', path, ...period, '--url', node.url, ...flags])
 }
 
 function failsFor(peer: string) {
@@ -323,7 +320,7 @@ test('--by with the name of a user who has another id names that id, and fails i
     tokenFile,
     JSON.stringify({ ...tokens, roles: { clerk: permissions }, people: users }),
   )
-  const { node, asking, command } = await office({ tokenFile })
+  const { node, command } = await office({ tokenFile })
   const entry = { ...(await node.store.read(PATH))!, updated: node.store.time(), data: '0' }
   await node.store.merge([{ ...entry, origin: 'shop', by: 'ada' }], { peer: 'shop' })
   const by = (name: string) => ['--by', name, '--token', 'boss-0123456789abcdef']
@@ -335,7 +332,7 @@ test('--by with the name of a user who has another id names that id, and fails i
   }
   const { code, stderr } = await run([...list, ...by('ada')])
   expect([code, stderr]).toEqual([0, expect.stringContaining("has the id 'ada-2'")])
-  expect((await runAnswering('n', asking(...by('ada')))).stderr).toContain("has the id 'ada-2'")
+  expect((await runAnswering('n', command(...by('ada')))).stderr).toContain("has the id 'ada-2'")
   expect((await run(command(...by('nobody')))).code).toBe(1)
 })
 

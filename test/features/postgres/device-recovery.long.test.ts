@@ -17,7 +17,7 @@ test('a device that stays connected through a restore of the database brings its
   await expect.poll(() => answerOf(node, 'other/1', '1')).toBe('200')
   await expect.poll(() => client.sync.state).toMatchObject({ setAside: 1, online: true })
   // The store begins a new epoch shortly after the loss, which disconnects the device once more.
-  const recovery = await run(['recover', '--devices', '--yes', '--wait', '--url', node.url])
+  const recovery = await run(['recover', '--devices', '--wait', '--url', node.url])
   expect(recovery).toMatchObject({ code: 0 })
   expect(await dataOf(node, 'notes/*')).toEqual({ 'notes/1': 'in the backup', 'notes/2': 'lost' })
 })

@@ -16,7 +16,7 @@ test('the commands of the manual recover an entry', async () => {
   for (const [, command] of read('docs/operate/backup.md').matchAll(
     /^skerry (recover --devices.*)$/gm,
   ))
-    expect(await node.ask(...command!.split(' '), '--yes')).toMatchObject(said(0, /1 added/))
+    expect(await node.ask(...command!.split(' '))).toMatchObject(said(0, /1 added/))
   expect((await client.get('notes/1'))?.data).toBe('a day of work')
 })
 

@@ -74,7 +74,7 @@ export class LoneNode {
   }
 
   recover(...flags: string[]) {
-    return this.ask('recover', '--devices', '--yes', ...flags)
+    return this.ask('recover', '--devices', ...flags)
   }
 
   async status(): Promise<string> {
