@@ -1,11 +1,9 @@
 import { expect, test } from 'vitest'
-import * as Y from 'yjs'
 import type { Client, ClientOptions } from '../../../src/client.ts'
 import { MemoryEngine, type Row } from '../../../src/client/offline/storage/engine.ts'
 import { connected } from '../connected.ts'
 import { KEY } from '../offline/sealed.ts'
 import { NOWHERE } from '../offline/tablet.ts'
-import { attach, open } from './editor.ts'
 import { SAVE_AT_UNLOAD, type SaveAtUnload } from '../../../src/client/unload.ts'
 
 /** A device on which the test decides when a closing page's row is committed. Chromium has a test of its own. */
