@@ -8,7 +8,8 @@ import type { ErrorReason } from '../../core/error-reasons.ts'
 
 /**
  * A kind of permission. `read`, `write` and `delete` apply to a path or glob. `history` lets a reader see earlier
- * versions, as a writer does. `monitor` allows seeing the node's status and metrics. `admin` allows operating the node, and includes `monitor`.
+ * versions, as a writer does. `monitor` allows seeing the node's status and metrics. `admin` allows operating the
+ * node, and includes `monitor`.
  */
 export type Verb = 'read' | 'write' | 'delete' | 'history' | 'monitor' | 'admin'
 

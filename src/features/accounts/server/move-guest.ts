@@ -33,8 +33,8 @@ export const movedPaths = new WeakMap<GuestSignIn['anonymousUser'], readonly str
 
 /**
  * Moves a guest's entries to the user as whom they have signed in, with their exact data, creation times and files.
- * Filters and actions don't run. If the user has another entry at a path, the guest's goes below `USER/GUEST`. The call
- * can be repeated.
+ * Filters and actions don't run. If the user has another entry at a path, the guest's goes below `USER/GUEST`, without
+ * what read filters hide. The call can be repeated.
  * @param paths each has the segment `{sub}` for the id, and includes all below it. Any other but the last may be `*`.
  * @throws SKERRY_PATH_INVALID, SKERRY_VALUE_TAKEN, SKERRY_WRITE_FAILED; the sign-in then fails, and the guest stays
  * @example anonymous({ onLinkAccount: (link) => moveGuest(node, link, ['users/{sub}']) })

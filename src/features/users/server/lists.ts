@@ -128,6 +128,7 @@ export class Lists {
 
   #leads(): boolean {
     let leads = true
+    // The store calls a new listener at once, so this subscribes only to read the present state.
     this.#context.store.lead?.((now) => (leads = now))()
     return leads
   }
