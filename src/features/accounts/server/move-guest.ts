@@ -3,7 +3,7 @@ import { type Entry, sizeOf } from '../../../core/entry.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { assertDeletable, assertKey, assertWritable } from '../../../core/path.ts'
 import type { FeatureNode } from '../../../server/feature.ts'
-import type { StateParts } from '../../../state/state.ts'
+import type { StateParts } from '../../../state/parts.ts'
 import type { Write, Writer } from '../../../store/store.ts'
 
 const SUB = '{sub}'
