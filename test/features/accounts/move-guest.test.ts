@@ -6,6 +6,11 @@ import { type App, signUp, startApp, Visitor } from './scene.ts'
 
 const PATHS = ['users/{sub}', 'trips/*/drafts/{sub}']
 
+const hidePin = (_path: string, entry: StateEntry) => ({
+  ...entry,
+  data: { of: (entry.data as { of?: string }).of ?? '' },
+})
+
 /** Starts an app with Ada's account, and a guest in her browser. */
 async function startWithGuest(server?: ServerOptions, afterMove?: () => Promise<unknown>) {
   const plugin = anonymous({
@@ -67,26 +72,48 @@ test('the move keeps every digit, the creation times, calls and unique values', 
 })
 
 test("the user's entries stay, hidden fields stay hidden, and a repeat changes nothing", async () => {
-  const read = (_path: string, entry: StateEntry) => ({
+  const read = hidePin
+  const addInitial = (_path: string, entry: StateEntry) => ({
     ...entry,
-    data: { of: (entry.data as { of?: string }).of ?? '' },
+    data: { ...(entry.data as object), initial: 'A' },
   })
   const { node, user, guest, link, stored } = await startWithGuest({
-    filters: { 'users/*/card': { read }, 'users/*/wallet': { read } },
+    filters: {
+      'users/*/card': { read },
+      'users/*/wallet': { read },
+      'users/*/name': { read: addInitial },
+    },
   })
   await node.state.set(`users/${user.id}/card`, { of: 'user', pin: 1 })
   await node.state.set(`users/${guest.id}/card`, { of: 'guest', pin: 2 })
   await node.state.set(`users/${guest.id}/wallet`, { pin: 3 })
+  await node.state.set(`users/${user.id}/name`, { first: 'user' })
+  await node.state.set(`users/${guest.id}/name`, { first: 'guest' })
   for (const { id } of [user, guest]) await node.state.set(`users/${id}/theme`, 'dark')
   for (let run = 0; run < 2; run++) {
     await moveGuest(node, link, PATHS)
     expect(await stored()).toEqual({
       'users/U/card': '{"of":"user","pin":1}',
-      'users/U/G/card': '{"of":"guest"}',
+      'users/G/card': '{"of":"guest","pin":2}',
+      'users/U/G/name': '{"first":"guest"}',
+      'users/U/name': '{"first":"user"}',
       'users/U/wallet': '{"pin":3}',
       'users/U/theme': '"dark"',
     })
   }
+})
+
+test("the guest's deletion waits for an entry with hidden fields that has no place", async () => {
+  const { node, user, guest, stored } = await startWithGuest({
+    filters: { 'users/*/card': { read: hidePin } },
+  })
+  await node.state.set(`users/${user.id}/card`, { pin: 1 })
+  await node.state.set(`users/${guest.id}/card`, { pin: 2 })
+  expect(await guest.tryPassword()).toBe(200)
+  await expect
+    .poll(async () => JSON.stringify(await node.status()))
+    .toContain('still has the data of deleted users')
+  expect(await stored()).toEqual({ 'users/U/card': '{"pin":1}', 'users/G/card': '{"pin":2}' })
 })
 
 test('a move that fails changes nothing', async () => {

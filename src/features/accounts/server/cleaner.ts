@@ -111,8 +111,13 @@ export class Cleaner {
     const { node, onDeleted, context, database } = this.#parts
     const user = String(linkedTo)
     // The guest could write until their deletion.
-    if (movedPaths && database.tables.get('user', user))
-      await moveEntries(node, { guest: id, user, paths: movedPaths as string[] })
+    if (movedPaths && database.tables.get('user', user)) {
+      const [staying] = await moveEntries(node, { guest: id, user, paths: movedPaths as string[] })
+      if (staying !== undefined)
+        throw new Error(
+          `the guest's entry '${staying}' was not moved, since user ${user} has another one there, and a read filter hides some of it; merge and delete it, best in onLinkAccount before moveGuest`,
+        )
+    }
     // Release 0.8.0 has stored this flag for a guest whose entries no hook has moved.
     if (!keepsEntries)
       await onDeleted?.[model as 'user' | 'organization']?.(id, {

@@ -1,7 +1,9 @@
 import { runThrough } from '../../../core/backlog.ts'
 import { type Entry, sizeOf } from '../../../core/entry.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { isEqual } from '../../../core/isolated.ts'
 import { assertDeletable, assertKey, assertWritable } from '../../../core/path.ts'
+import { isRecord } from '../../../core/value.ts'
 import type { FeatureNode } from '../../../server/feature.ts'
 import type { StateParts } from '../../../state/parts.ts'
 import type { Write, Writer } from '../../../store/store.ts'
@@ -33,8 +35,8 @@ export const movedPaths = new WeakMap<GuestSignIn['anonymousUser'], readonly str
 
 /**
  * Moves a guest's entries to the user as whom they have signed in, with their exact data, creation times and files.
- * Filters and actions don't run. If the user has another entry at a path, the guest's goes below `USER/GUEST`, without
- * what read filters hide. The call can be repeated.
+ * Filters and actions don't run. If the user has another entry at a path, the guest's goes below `USER/GUEST`. If that
+ * would show what a read filter hides, it stays, and `onDeleted` waits for it. The call can be repeated.
  * @param paths each has the segment `{sub}` for the id, and includes all below it. Any other but the last may be `*`.
  * @throws SKERRY_PATH_INVALID, SKERRY_VALUE_TAKEN, SKERRY_WRITE_FAILED; the sign-in then fails, and the guest stays
  * @example anonymous({ onLinkAccount: (link) => moveGuest(node, link, ['users/{sub}']) })
@@ -63,14 +65,18 @@ function assertMovable(path: string): void {
   assertKey(path.replace(SUB, 'id'))
 }
 
-/** Goes to the store, since a filter may hide, change or refuse an entry, and an action would run again. */
-export async function moveEntries(node: Pick<FeatureNode, 'state'>, move: Move): Promise<void> {
+/**
+ * Goes to the store, since a filter may hide, change or refuse an entry, and an action would run again.
+ * Resolves to the paths of the entries that have no safe place, and stay.
+ */
+export async function moveEntries(node: Pick<FeatureNode, 'state'>, move: Move): Promise<string[]> {
   const { parts } = node.state.text
   const { store, uniqueness } = parts
   const commit = async (writes: readonly Write[]): Promise<void> => {
     await uniqueness?.ready(writes)
     await (uniqueness ?? store).write(writes)
   }
+  const staying = new Set<string>()
   await store.catchUp?.()
   for (const template of move.paths) {
     const root = template.replace(SUB, move.guest)
@@ -87,7 +93,7 @@ export async function moveEntries(node: Pick<FeatureNode, 'state'>, move: Move):
     for (const entry of found) {
       const under = (id: string) => entry.path.split('/').with(idAt, id).join('/')
       const targets = { wanted: under(move.user), aside: under(`${move.user}/${move.guest}`) }
-      writes.push(...planMove(parts, entry, targets, by))
+      writes.push(...planMove(parts, entry, targets, { by, staying }))
       characters += entry.characters + ENTRY_CHARACTERS
       if (characters < MAX_COMMIT_CHARACTERS && entry !== found.at(-1)) continue
       await commit(writes)
@@ -95,6 +101,7 @@ export async function moveEntries(node: Pick<FeatureNode, 'state'>, move: Move):
       characters = 0
     }
   }
+  return [...staying]
 }
 
 /** The node trusts its own references to files. This writer gets only the files that are attached to the guest's paths. */
@@ -102,46 +109,66 @@ function createWriter(user: string, readable: readonly string[]): Writer & { pat
   return { name: user, authenticated: true, may: () => true, paths: () => readable }
 }
 
-/** Plans the writes for one entry. The delete comes first: it reads the newest data, and frees its unique values. */
+/** Plans the writes for one entry. The delete precedes the puts: it reads the newest data, and frees its unique values. */
 function planMove(
   parts: StateParts,
   { path, created }: Found,
   { wanted, aside }: { wanted: string; aside: string },
-  by: Writer,
+  { by, staying }: { by: Writer; staying: Set<string> },
 ): Write[] {
-  let moving: Entry | undefined
-  const place = (target: string, data: string | undefined): string | undefined => {
-    moving = undefined
-    if (data === undefined) return undefined
-    assertWritable(target)
-    parts.uniqueness?.claim(target, data)
-    return data
+  let isTaken = false
+  let dataOfUser: Entry['data'] | undefined
+  let moving: { target: string; data: string } | undefined
+  const inspect: Write['decide'] = (stored, isDamaged, isDeferred) => {
+    isTaken = Boolean(stored || isDamaged || isDeferred)
+    dataOfUser = stored?.data
+    return undefined
   }
   const remove: Write['decide'] = (stored) => {
-    moving = stored
-    return stored && null
+    moving = undefined
+    if (stored === undefined) return undefined
+    if (stored.data === dataOfUser) return null
+    if (isTaken && wouldReveal(parts, stored, aside)) return void staying.add(path)
+    moving = { target: isTaken ? aside : wanted, data: stored.data! }
+    return null
   }
-  const putInPlace: Write['decide'] = (stored, isDamaged, isDeferred) => {
-    if (moving === undefined || moving.data === stored?.data) return place(wanted, undefined)
-    return stored || isDamaged || isDeferred ? undefined : place(wanted, moving.data!)
-  }
-  const putAside: Write['decide'] = () => place(aside, moving && readShown(parts, moving, aside))
+  const put = (target: string): Write => ({
+    path: target,
+    by,
+    created,
+    decide() {
+      if (moving?.target !== target) return undefined
+      assertWritable(target)
+      parts.uniqueness?.claim(target, moving.data)
+      return moving.data
+    },
+  })
   return [
+    { path: wanted, by, decide: inspect },
     { path, by, decide: remove },
-    { path: wanted, by, created, decide: putInPlace },
-    { path: aside, by, created, decide: putAside },
+    put(wanted),
+    put(aside),
   ]
 }
 
-/** Returns the data that the guest could read, since the read filters of its path don't cover the path `aside`. */
-function readShown({ rules }: StateParts, entry: Entry, aside: string): string | undefined {
-  if (!rules.isOpen(aside, 'read')) return entry.data!
-  if (!rules.isOpen(entry.path, 'read')) return undefined
+/** True if the user could read more of the entry at `aside`, which the read filters of its path don't cover. */
+function wouldReveal({ rules }: StateParts, entry: Entry, aside: string): boolean {
+  if (!rules.isOpen(aside, 'read')) return false
+  if (!rules.isOpen(entry.path, 'read')) return true
   const reader = rules.reader(entry.path)
   try {
-    return (reader ? runThrough(reader.showAll([entry]))[0] : entry)?.data ?? undefined
+    return reader !== undefined && !showsAll(runThrough(reader.showAll([entry]))[0], entry)
   } catch (error) {
-    if (error instanceof SkerryError && error.code === 'SKERRY_FILTER_REFUSED') return undefined
+    if (error instanceof SkerryError && error.code === 'SKERRY_FILTER_REFUSED') return true
     throw error
   }
+}
+
+/** A filter that only adds computed fields hides nothing. */
+function showsAll(shown: Entry | undefined, stored: Entry): boolean {
+  const includes = (whole: unknown, part: unknown): boolean =>
+    isRecord(whole) && isRecord(part)
+      ? Object.keys(part).every((name) => includes(whole[name], part[name]))
+      : isEqual(whole, part)
+  return shown !== undefined && includes(JSON.parse(shown.data!), JSON.parse(stored.data!))
 }
