@@ -12,7 +12,7 @@ export function mergeWarning(env: Env, logger: Logger | undefined) {
     const nowMs = env.monotonicMs()
     if (nowMs - (warnedMs.get(pattern) ?? -Infinity) < PAUSE_MS) return
     warnedMs.set(pattern, nowMs)
-    const message = `a late offline write was merged with newer changes, and '${path}' now differs from what its write filter has returned, so it may break a rule of that filter, or have a stale computed field`
+    const message = `a late offline write was merged with newer changes, and '${path}' now differs from what its write filter or schema has returned, so it may break a rule of that filter, or have a stale computed field`
     warnOperator(logger, { path, pattern }, message)
   }
 }

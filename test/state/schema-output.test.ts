@@ -121,6 +121,61 @@ test('a schema that sorts an array loses no element', async () => {
   expect(await read()).toEqual(['a', 'b', 'c'])
 })
 
+const LINE = z.object({ id: z.number(), name: z.string().trim(), note: z.string().optional() })
+const LINES =
+  '[{"id":2,"name":"","note":"x"},{"id":12345678901234567891,"name":" b "},{"id":1,"name":"a"}]'
+const SHORTENED = '[{"id":12345678901234567891,"name":"b"},{"id":1,"name":"a"}]'
+const SORTED =
+  '[{"id":1,"name":"a"},{"id":2,"name":"","note":"x"},{"id":12345678901234567891,"name":"b"}]'
+type Line = z.infer<typeof LINE>
+
+test.each([
+  ['removes', (lines: Line[]) => lines.filter(({ name }) => name !== ''), SHORTENED],
+  ['sorts', (lines: Line[]) => lines.toSorted((a, b) => a.id - b.id), SORTED],
+])(
+  'a schema or filter that %s elements keeps their digits and fields',
+  async (_, change, right) => {
+    const { state, values } = await open(z.array(LINE).transform(change))
+    await state.set('stops/1', LINES)
+    expect((await state.get('stops/1'))!.data).toBe(right)
+    const undeclared = [
+      { id: 4, name: '' },
+      { id: 3, name: 'c', role: 'admin' },
+    ]
+    await expect(values.set('stops/2', undeclared)).rejects.toThrow("'/1/role' is not allowed")
+
+    const write = (_: string, lines: Line[]) => change(z.array(LINE).parse(lines))
+    const filtered = await scene({ filters: { a: { write } } })
+    await filtered.state.set('a', LINES)
+    expect((await filtered.state.get('a'))!.data).toBe(right)
+  },
+)
+
+test('a late patch that leaves a computed field stale is reported, and no other', async () => {
+  const cents = z.number().transform((euros) => euros * 100)
+  const schema = z
+    .object({ cents, days: z.int(), rate: z.int(), total: z.int().optional() })
+    .transform((line) => ({ ...line, total: line.days * line.rate }))
+  const reported: string[] = []
+  const mergedUnchecked = ({ path }: { path: string }) => void reported.push(path)
+  const { state, values, env } = await scene({
+    filters: { 'stops/*': { schema } },
+    mergedUnchecked,
+  })
+  const newer = { 'stops/1': { cents: 2 }, 'stops/2': { days: 2 } }
+  for (const [path, patch] of Object.entries(newer)) {
+    await values.set(path, { cents: 1, days: 1, rate: 1 })
+    env.stepClock(1000)
+    const stamp = env.now()
+    env.stepClock(1000)
+    await values.patch(path, patch)
+    await state.deliver(DEVICE, [
+      { kind: 'patch', path, data: '{"cents":3,"days":3,"rate":5}', stamp },
+    ])
+  }
+  expect(reported).toEqual(['stops/2'])
+})
+
 test('a date is stored as text, and an output that the schema would refuse is not stored', async () => {
   const { values, read } = await open(
     z.object({ at: z.coerce.date(), size: z.string().transform(Number).optional() }),

@@ -1,5 +1,6 @@
 import { CommaList } from '../../core/comma-list.ts'
-import { type JsonKind, jsonKind, partsIn } from '../../core/json.ts'
+import { elementsIn, type JsonKind, jsonKind, partsIn } from '../../core/json.ts'
+import { pairElements } from './pair-elements.ts'
 
 /** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
 const MAX_DEPTH = 8
@@ -9,6 +10,9 @@ const LONG = 32 * 1024
 
 /** Matches integer keys. JavaScript lists them first, so their order is ignored. */
 const INDEX = /^(0|[1-9]\d{0,9})$/
+
+/** Matches each number that parsing may round. */
+const MANY_DIGITS = /[\d.]{16}/
 
 /**
  * Prints a filter's result as JSON. Unchanged parts keep their original text, so that numbers keep their exact digits.
@@ -34,7 +38,8 @@ type After<T> = Iterable<[name: string, part: T]>
 function ofValue(text: string | undefined, value: unknown, depth: number): Printed {
   const isLong = text !== undefined && text.length >= LONG && isPlainContainer(value)
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
-    return ofParts(text, partsOf(value), ofValue, depth) ?? JSON.stringify(value)
+    const printed = ofParts(text, partsOf(value), ofValue, depth)
+    return printed ?? printMoved(text, JSON.stringify(value), depth)
   }
   const json = JSON.stringify(value) as string | undefined
   return json === undefined || json === text ? json : ofJson(text, json, depth)
@@ -50,7 +55,21 @@ function ofJson(text: string | undefined, json: string, depth: number): string {
     if (normal === json) return text
     if (normal === text || !hasParts) return json
   }
-  return ofParts(text, partsIn(json), ofJson, depth) ?? json
+  if (isShort && jsonKind(text) === 'array' && MANY_DIGITS.test(text))
+    return printMoved(text, json, depth)
+  return ofParts(text, partsIn(json), ofJson, depth) ?? printMoved(text, json, depth)
+}
+
+/** Prints an array in which a filter may have added, removed or sorted elements. */
+function printMoved(text: string, json: string, depth: number): string {
+  if (!MANY_DIGITS.test(text)) return json
+  const before = elementsIn(text)
+  const sources = pairElements(JSON.parse(text) as unknown[], JSON.parse(json) as unknown[])
+  const printed = elementsIn(json).map((element, at) => {
+    const source = sources[at]
+    return source === undefined ? element : ofJson(before[source], element, depth + 1)
+  })
+  return `[${printed.join()}]`
 }
 
 function isSplit(text: string, kind: JsonKind, depth: number): boolean {

@@ -3,6 +3,7 @@ import { elementsIn, fieldsIn, joinFields } from '../../core/json.ts'
 import { keyOf, type Step } from '../../core/merge/merge.ts'
 import { CHECKSUM_PREFIX } from '../../core/migration.ts'
 import { isObject, isRecord } from '../../core/value.ts'
+import { pairElements } from './pair-elements.ts'
 
 // A Standard Schema converts the whole entry at each write. Only the effects of that write may be stored: otherwise a
 // transform would be applied twice, a default would overrule an edit that is still on a device, and a field from before
@@ -67,7 +68,7 @@ export class OutputPrinter {
     // An array is written as a whole, so a default within it overrules no other edit.
     const addsDefault = !this.#isPatch || field.some((name) => typeof name === 'number')
     if (isUnchanged && !isComputed && (text !== undefined || !addsDefault)) return text
-    if (Array.isArray(input) && Array.isArray(output) && input.length === output.length)
+    if (Array.isArray(input) && Array.isArray(output))
       return this.#printElements(text!, written, stored, field)
     // The schema has seen a long integer rounded.
     const isDigits = typeof input === 'number' && output === String(input) && /^-?\d+$/.test(text!)
@@ -98,16 +99,19 @@ export class OutputPrinter {
       // The outputs differ if the schema sorts the array.
       return isEqual(pick(stored, place).output, output) ? pick(stored, place) : MISSING
     }
-    const printed = texts.map((own, at) => {
-      const element = pick(written, at)
-      return this.print(own, element, findStored(element, at), [...outer, at])
+    const sources = pairElements(written.input as unknown[], written.output as unknown[])
+    const printed = sources.map((source, at) => {
+      const made = pick(written, at)
+      if (source === undefined) return JSON.stringify(made.output)
+      const element = { ...made, input: pick(written, source).input }
+      return this.print(texts[source], element, findStored(element, source), [...outer, source])
     })
     return `[${printed.join()}]`
   }
 
   /** True for a field of the migration, and for an object that holds nothing else. */
   #isOfMigration(field: Field, value: unknown): boolean {
-    const key = field.map((name) => keyOf(String(name))).join('\n')
+    const key = joinKey(field)
     if (this.#migrated.has(key) || (field.length === 1 && key.startsWith(CHECKSUM_PREFIX)))
       return true
     return (
@@ -116,6 +120,19 @@ export class OutputPrinter {
       Object.keys(value).every((name) => this.#isOfMigration([...field, name], value[name]))
     )
   }
+}
+
+/** Returns the key by which merges and migrations name a field. */
+export function joinKey(field: readonly PropertyKey[]): string {
+  return field.map((name) => keyOf(String(name))).join('\n')
+}
+
+/** True if the schema changes a value that it left alone `before`, so that it must depend on other fields. */
+export function isComputedAnew(now: Converted, before: Converted): boolean {
+  if (now.output === undefined || isEqual(now.input, now.output)) return false
+  if (!isRecord(now.input) || !isRecord(now.output))
+    return before.output !== undefined && isEqual(before.input, before.output)
+  return Object.keys(now.input).some((name) => isComputedAnew(pick(now, name), pick(before, name)))
 }
 
 function pick({ input, output, raw }: Converted, name: string | number): Converted {

@@ -42,7 +42,7 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** An entry that a late write has left in a state that its write filter has not seen. */
+/** An entry that a late write has left in a state that its write filter or schema has not computed. */
 export interface UncheckedMerge {
   readonly path: string
   readonly pattern: string
@@ -177,10 +177,12 @@ export class Rules {
     return text
   }
 
-  /** Reports a stored merge that differs from what the write filter has returned for its late write. */
-  reportMerge(path: string): void {
-    const rule = this.#of('write').of(path)
-    if (rule?.filter.write !== undefined) this.#mergedUnchecked?.({ path, pattern: rule.pattern })
+  /** Reports a stored merge that differs from the data that the rules have `accepted` for its late write. */
+  reportMerge(path: string, merged: string, accepted: string): void {
+    const isFiltered = this.filtersWrites(path)
+    if (!isFiltered && !this.#schemaOf(path)?.isStale(merged, accepted)) return
+    const { pattern } = this.#of(isFiltered ? 'write' : 'schema').of(path)!
+    this.#mergedUnchecked?.({ path, pattern })
   }
 
   /** @throws SKERRY_SCHEMA_VIOLATED */

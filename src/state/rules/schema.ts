@@ -1,11 +1,18 @@
 import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
-import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { isEqual } from '../../core/isolated.ts'
 import { isRecord } from '../../core/value.ts'
 import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
 import { hasAlternatives } from './ajv-unions.ts'
-import { type Converted, type Field, MISSING, type OutputOptions, OutputPrinter } from './output.ts'
+import {
+  type Converted,
+  type Field,
+  isComputedAnew,
+  MISSING,
+  type OutputOptions,
+  OutputPrinter,
+} from './output.ts'
+import { printSorted } from './print-sorted.ts'
 import {
   blameSchema,
   checkByStandard,
@@ -36,23 +43,8 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
 /** True if no two elements are deeply equal. The order of an object's fields does not matter. */
 function areUnique(items: readonly unknown[]): boolean {
   // Sort, since a set would be slow: V8 hashes long strings by their length only.
-  const texts = items.map(sortedJson).sort()
+  const texts = items.map(printSorted).sort()
   return texts.every((text, at) => text !== texts[at + 1])
-}
-
-/** Prints a parsed value, with fields in the order of their names. */
-function sortedJson(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value)
-  if (typeof value !== 'object' || value === null) return String(value)
-  const parts = new CommaList()
-  if (Array.isArray(value)) {
-    for (const element of value) parts.add(sortedJson(element))
-    return `[${parts.text}]`
-  }
-  for (const name of Object.keys(value).sort()) {
-    parts.add(`${JSON.stringify(name)}:${sortedJson(Reflect.get(value, name))}`)
-  }
-  return `{${parts.text}}`
 }
 
 let validators: typeof import('./validators.ts') | undefined
@@ -119,6 +111,14 @@ export class Schema {
       throw schemaError(path, text, blameSchema(fault).violation!)
     }
     return printed
+  }
+
+  /** True if the schema would compute other values for `merged` than it has, which are those of `accepted`. */
+  isStale(merged: string, accepted: string): boolean {
+    if (!this.#converts) return false
+    const converted = this.#convertStored(merged)
+    const before = this.#convertStored(accepted)
+    return isComputedAnew(converted, before)
   }
 
   #print(path: string, text: string, output: unknown, options: ConversionOptions) {

@@ -2,8 +2,9 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isEqual } from '../../core/isolated.ts'
 import { keysOf } from '../../core/issues.ts'
 import { fieldsIn, isSameJson, joinFields, jsonKind } from '../../core/json.ts'
-import { FieldTree, keyOf } from '../../core/merge/merge.ts'
+import { FieldTree } from '../../core/merge/merge.ts'
 import { isObject, isRecord } from '../../core/value.ts'
+import { joinKey } from '../rules/output.ts'
 import { findViolation } from '../rules/violation.ts'
 
 // A caller who writes back what read filters have shown does not mean to erase what they hide or mask.
@@ -102,10 +103,6 @@ function findBlamed(write: MaskedWrite, added: readonly Added[], kept: string): 
       ({ field, isRepeated }) => (isRepeated || violation.isOfDropped) && keys.has(joinKey(field)),
     )
   }
-}
-
-function joinKey(field: readonly PropertyKey[]): string {
-  return field.map((name) => keyOf(String(name))).join('\n')
 }
 
 /** A write filter that encodes a value for the read filter to decode must not get the stored value, but the caller's. */
