@@ -30,12 +30,16 @@ export function effectOrigin(origin: string, stamp: bigint): string {
   return EFFECT_ORIGIN + stamp.toString(16).padStart(16, '0') + origin.slice(CLIENT_ORIGIN.length)
 }
 
+export function isEffectOrigin(origin: string): boolean {
+  return origin.startsWith(EFFECT_ORIGIN)
+}
+
 /**
  * True if `effect` is the origin of a call that a device has made before this write. A client id delivers in order.
  * But each retry has a new id, so across ids only the times tell.
  */
 export function isOfEarlierCall(effect: string, write: { origin: string; stamp: bigint }): boolean {
-  if (!effect.startsWith(EFFECT_ORIGIN) || deviceOf(effect) !== deviceOf(write.origin)) return false
+  if (!isEffectOrigin(effect) || deviceOf(effect) !== deviceOf(write.origin)) return false
   // The times have equal lengths, so they compare as texts.
   const own = effectOrigin(write.origin, write.stamp)
   return effect.endsWith(write.origin.slice(CLIENT_ORIGIN.length)) || effect < own

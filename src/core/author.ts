@@ -12,10 +12,20 @@ export interface Author {
 export type AuthorFields = { readonly [name in keyof Author]?: string | undefined }
 
 /** Returns a copy of `target` with the author's defined fields, or `target` itself if there are none. */
-export function withAuthor<T extends object>(target: T, { by, via }: AuthorFields): T & Author {
+export function withAuthor<T extends object>(
+  target: T,
+  author: AuthorFields & { readonly origin?: string },
+): T & Author {
+  const { by } = author
+  const via = relayingNode(author)
   // Avoid a spread with a new property. On Node 20, it gives each copy its own hidden class, which is slow and large.
   const named = by === undefined ? target : Object.assign({}, target, { by })
   return via === undefined ? named : Object.assign({}, named, { via })
+}
+
+/** Returns the `via` of a write, unless that only marks a patch which a function has made on its own node. */
+export function relayingNode({ origin, via }: AuthorFields & { readonly origin?: string }) {
+  return via === origin ? undefined : via
 }
 
 /** Serialises an author as fields to append to a JSON object, such as `,"by":"ada"`. */

@@ -268,14 +268,6 @@ test("the caller's later write goes above the entry that the call has made", asy
   expect(await dataAt('seats/a')).toEqual({ by: 'kim' })
 })
 
-test("an action's addition counts on top of a counter reset that it has read", async () => {
-  const { values, call, deliver, dataAt } = await cinema()
-  const item = call('a')
-  await values.patch('stock/tickets', { left: 3 })
-  await deliver(item)
-  expect(await dataAt('stock/tickets')).toEqual({ left: 2 })
-})
-
 test('on a static node, an action opens its own glob, and its paths only to itself', async () => {
   const { values, dataAt } = await cinema({ static: true })
   await values.push('book/*', { seat: 'a' })

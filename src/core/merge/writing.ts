@@ -64,6 +64,8 @@ export interface LocalWrite {
   readonly device?: string | undefined
   /** The time of that call, for an addition. It is used unless the field was assigned later. */
   readonly addedAt?: bigint | undefined
+  /** True if the function of a transaction or an action has returned the write. */
+  readonly isEffect?: boolean | undefined
 }
 
 /** Returns the author of a write that this node dates, possibly for the call of a device. */
@@ -119,14 +121,17 @@ export class EntryWriter {
   }
 
   /** Applies a local write. It is timestamped later than all that it changes. */
-  edit({ data, edit, next, by, id, device, addedAt }: LocalWrite): Entry {
+  edit({ data, edit, next, by, id, device, addedAt, isEffect }: LocalWrite): Entry {
     const version = versionIn(this.#entry)
     const changes = this.#changesOf(version, data, edit)
     if (tiesWithDefault(version, changes.added, next)) next = this.#node.clock.next()
     const floor = floorFor(version, changes)
     const least = addedAt !== undefined && addedAt < next ? addedAt : next
     const stamp = least > floor ? least : this.#raisedTo(floor + 1n)
-    const author = localAuthor(this.#node.nodeId, by, device)
+    const { nodeId } = this.#node
+    // A node marks the assignments of its own functions by naming itself as `via` too. The README says why.
+    const isMarked = isEffect && changes.added.length === 0
+    const author = localAuthor(nodeId, by, device ?? (isMarked ? nodeId : undefined))
     const editor = this.#editor({ stamp, author }, id, next)
     return this.#successor(this.#apply(version, changes, editor), stamp)
   }

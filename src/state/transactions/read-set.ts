@@ -12,20 +12,24 @@ export class ReadSet {
   /** The conditions of the reads of each path and glob, in the order of the first reads. Undefined stands for none. */
   readonly #reads = new Map<string, (Query | undefined)[]>()
   readonly #globs: string[] = []
+  /** The paths of which only some changes count. */
+  readonly #followed = new Map<string, ((change: Change) => boolean)[]>()
   readonly #stale = new Set<string>()
 
   constructor(store: Pick<EntryStore, 'watch'>) {
     this.close = store.watch(({ changes, deleted = [], bulk, rewound }) => {
-      if (rewound) for (const pattern of this.#reads.keys()) this.#stale.add(pattern)
+      if (rewound) for (const pattern of this.#patterns) this.#stale.add(pattern)
       else this.#see(changes, bulk ? [...deleted, ...bulk.patterns] : deleted)
     })
   }
 
   /** The paths and globs whose reads would now give another result, in the order in which they were read. */
   get stale(): string[] {
-    return this.#stale.size === 0
-      ? []
-      : [...this.#reads.keys()].filter((each) => this.#stale.has(each))
+    return this.#stale.size === 0 ? [] : this.#patterns.filter((each) => this.#stale.has(each))
+  }
+
+  get #patterns(): string[] {
+    return [...this.#reads.keys(), ...this.#followed.keys()]
   }
 
   /** Call it before the read. Without a query, each change under the pattern counts. */
@@ -34,6 +38,15 @@ export class ReadSet {
     if (queries) return void queries.push(query)
     this.#reads.set(pattern, [query])
     if (isGlob(pattern)) this.#globs.push(pattern)
+  }
+
+  /** Follows a path that the function has not read, for the changes that matter. */
+  addChanges(path: string, matters: (change: Change) => boolean): void {
+    this.#followed.set(path, [...(this.#followed.get(path) ?? []), matters])
+  }
+
+  includes(path: string): boolean {
+    return this.#reads.has(path) || this.#globs.some((glob) => matches(glob, path))
   }
 
   /** Runs inside the commit, and throws if a read is stale. */
@@ -54,13 +67,14 @@ export class ReadSet {
       // Readers saw the entries of a range delete go when it was made.
       if (change.before === change.after || change.range) continue
       const { path } = change.entry
-      if (this.#reads.has(path)) this.#stale.add(path)
+      if (this.#reads.has(path) || this.#followed.get(path)?.some((matters) => matters(change)))
+        this.#stale.add(path)
       for (const glob of this.#globs)
         if (!this.#stale.has(glob) && matches(glob, path) && this.#isAffected(glob, change))
           this.#stale.add(glob)
     }
     for (const glob of globs)
-      for (const pattern of this.#reads.keys())
+      for (const pattern of this.#patterns)
         if (intersect(glob, pattern) !== undefined) this.#stale.add(pattern)
   }
 

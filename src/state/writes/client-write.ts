@@ -71,7 +71,12 @@ function withoutGuess(item: DeliveryItem): DeliveryItem {
   const { kind, path: marked, data, setBack, step, place } = parts[0]!
   const path = kind === 'set' ? unmarked(marked) : undefined
   if (path === undefined) return item
-  return { kind, path, data, setBack, step, place, stamp: parts.at(-1)!.stamp, isMarked: true }
+  const { stamp } = parts.at(-1)!
+  const seen = parts.reduce<ClientWrite['seen']>(
+    (latest, part) => ((part.seen?.stamp ?? 0n) > (latest?.stamp ?? 0n) ? part.seen : latest),
+    undefined,
+  )
+  return { kind, path, data, setBack, step, place, stamp, seen, isMarked: true }
 }
 
 /** Builds the answer to an offline client: the outcome of each item, and the conflict reports of its writes. */
@@ -84,7 +89,11 @@ export function resultsJson(
     const item = items[at]
     // A tab of an earlier release drops the guess of an overruled batch too.
     if (item && 'isMarked' in item && typeof result === 'string')
-      return { outcome: 'overruled', ran: true }
+      return {
+        outcome: 'overruled',
+        ran: true,
+        ...(result.startsWith('partly') && { partly: true }),
+      }
     if (result === 'partly') return { outcome: 'written', partly: true }
     if (result === 'partly-known') return { outcome: 'known', partly: true }
     if (!(result instanceof SkerryError)) return { outcome: result }

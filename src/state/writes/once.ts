@@ -106,7 +106,7 @@ function deletesIn(result: WriteResult | WriteResult[]): { deleted: number }[] {
   return [result].flat().filter((each) => 'deleted' in each)
 }
 
-function isAddition(request: WriteRequest): request is WriteRequest & { op: 'patch' } {
+export function isAddition(request: WriteRequest): request is WriteRequest & { op: 'patch' } {
   return request.op === 'patch' && request.form === 'add'
 }
 

@@ -37,7 +37,7 @@ export function editedEntry(
   if (edit === undefined || !isObject(data)) return undefined
   const id = keyId(write, context)
   // Nodes take the additions of a device for deliveries, which they tell apart by their timestamps.
-  const called = id === 0n ? { device } : { addedAt: write.call?.stamp }
+  const called = id === 0n ? { device, isEffect: write.isEffect } : { addedAt: write.call?.stamp }
   return writerOf(stored, context).edit({ data, edit, next, by, id, ...called })
 }
 

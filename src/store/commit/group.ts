@@ -274,7 +274,8 @@ export class Group extends Staging {
       by,
       decide,
     })
-    if (outcome !== 'written') throw skerryError('CALL_INVALID', at, 'and was delivered before')
+    if (outcome !== (delivery!.isPartly ? 'partly' : 'written'))
+      throw skerryError('CALL_INVALID', at, 'and was delivered before')
     return { entry: this.held(at)!.entry, changed: true, seq: this.seq }
   }
 

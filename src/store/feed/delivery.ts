@@ -93,7 +93,8 @@ export async function deliver(
     if (timestamp <= before)
       return spans === undefined ? repeated(delivery) : { path, outcome: 'passed' }
     const replaced = delivery.findConflict && visible(group.held(path))
-    const outcome = group.deliver(delivery, origin)
+    const merged = group.deliver(delivery, origin)
+    const outcome = merged === 'written' && delivery.isPartly ? 'partly' : merged
     if (outcome === 'left') return { path, outcome }
     if (delivery.lateIn && (outcome === 'written' || outcome === 'partly')) noteLate(delivery)
     if (timestamp > mark) mark = timestamp

@@ -1,3 +1,4 @@
+import { relayingNode } from '../../core/author.ts'
 import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
@@ -144,7 +145,7 @@ export class VersionHistory {
     const write = successor && returnedWrite(this.#node.nodeId, successor, kept.entry)
     if (!write || kept.keptAt - write.stamp <= RETURN_DELAY_NS) return kept
     // A device's write and the tombstones of a large delete are stored late without any restore.
-    const mayBeLate = write.author.via !== undefined || successor.data === null
+    const mayBeLate = relayingNode(write.author) !== undefined || successor.data === null
     const isFromPeer = successor === stored?.entry && stored.from !== ''
     return { gapUntil: write.stamp, isGapDoubtful: mayBeLate && !isFromPeer, ...kept }
   }

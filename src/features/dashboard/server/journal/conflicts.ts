@@ -1,3 +1,4 @@
+import { relayingNode } from '../../../../core/author.ts'
 import type { Author } from '../../../../core/author.ts'
 import type { Entry } from '../../../../core/entry.ts'
 import { matches } from '../../../../core/path.ts'
@@ -72,7 +73,6 @@ export class ConflictLog extends RecordLog<LoggedConflict> {
   #logged(entry: Entry, field: string | undefined): LoggedVersion {
     const { path, created, data } = entry
     const { stamp: updated, author } = lastWriteIn(entry, field)
-    const { by, via } = author
     // A value with a time to live must not outlive it in this log.
     const isKept =
       data === null || (data.length <= MAX_VALUE_CHARACTERS && !this.#inspector.expires(path))
@@ -81,8 +81,8 @@ export class ConflictLog extends RecordLog<LoggedConflict> {
       created: String(created),
       updated: String(updated),
       origin,
-      by,
-      via,
+      by: author.by,
+      via: relayingNode(author),
       ...(isKept && { data }),
     }
   }
