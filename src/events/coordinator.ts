@@ -211,7 +211,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       this.#retention?.check()
     })
     // The timer for stopped consumers must not keep a program alive that closes only its store.
-    const { stopped } = this.#consumers
+    const { stopped } = this.#consumers.progress
     if (nodes && this.#store?.addCloseListener) {
       this.#store.addCloseListener(() => stopped.close())
       this.#antiEntropy.runInBackground(() => stopped.open())
@@ -471,7 +471,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Serves a call that a peer has sent by its transport's `progress`. */
   async answerProgress(call: ProgressCall): Promise<ProgressReply> {
     if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
-    return this.#consumers.answer(call)
+    return this.#consumers.progress.answer(call)
   }
 
   #checkHandler(handler: unknown): void {
@@ -508,12 +508,12 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /** Lists the consumers whose progress is on this node, whether they run or not. */
   consumerNames(): Promise<string[]> {
-    return this.#consumers.names()
+    return this.#consumers.progress.names()
   }
 
   /** Like {@link consumerNames}, but without the shared consumers whose progress enough other members have. */
   unreplicatedConsumerNames(): Promise<string[]> {
-    return this.#consumers.unreplicatedNames()
+    return this.#consumers.progress.unreplicatedNames()
   }
 
   /**
@@ -569,7 +569,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /** The consumers that have saved progress on this node, but don't run. */
   get stoppedConsumers(): readonly ConsumerStatus[] {
-    return this.#consumers.stopped.status
+    return this.#consumers.progress.stopped.status
   }
 
   status(): CoordinatorStatus {
@@ -674,7 +674,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
         const keys = (from: string) => nodes.remainingKeys(from, below)
         const endOf = (key: string) => storage.intervalOf(key).below
         // A failure must not hold up the drop, which may be what frees a full disk.
-        await this.#consumers
+        await this.#consumers.progress
           .countUnread({ below, keys, endOf })
           .catch((error: unknown) => this.#failed(error))
       },
