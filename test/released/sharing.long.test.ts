@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { type ConsumedEvent, generateKey } from '../../src/events.ts'
+import { notesName } from '../../src/events/consumers/runs.ts'
 import { createServer, type Server } from '../../src/index.ts'
+import { receiver } from '../features/webhooks/receiver.ts'
 import { PATIENT_EVENTS } from '../server/running.ts'
 import { releasedBuild } from './builds.ts'
 import { listening } from './stored.ts'
@@ -11,10 +13,17 @@ const SLOTS = 12
 /** More than one page. */
 const BACKLOG = 2_000
 
-async function member(create: typeof createServer, id: string, registry?: string): Promise<Server> {
+type Consumers = NonNullable<Parameters<typeof createServer>[0]>['consumers']
+
+async function member(
+  create: typeof createServer,
+  id: string,
+  registry?: string,
+  consumers: Consumers = {},
+): Promise<Server> {
   const cluster = { slots: SLOTS, ...(registry !== undefined && { registry }) }
   const events = { replicationFactor: 2, ...PATIENT_EVENTS }
-  const node = await listening(create({ id, port: 0, memory: true, cluster, events }))
+  const node = await listening(create({ id, port: 0, memory: true, cluster, events, consumers }))
   await node.joined()
   return node
 }
@@ -65,3 +74,27 @@ test.each(['this release', '0.8.0'])(
     expect(handled.toSorted()).toEqual(keys.toSorted())
   },
 )
+
+test('members of 0.8.0 list the same dead letters beside one that prunes the settled ones', async () => {
+  const books = await receiver()
+  books.respond = (response) => response.writeHead(422).end()
+  const { url, secretFile } = books.hook
+  const consumers = { billing: { url, secretFile, shared: true } }
+  const released = (await releasedBuild('abd2df5e')).createServer
+  const first = await member(released, 'first', undefined, consumers)
+  const second = await member(released, 'second', first.url, consumers)
+  const list = async ({ events }: Server) =>
+    (await events.deadLetterQueue('billing').list()).map(({ key }) => key)
+  const keys = await put(first, 3)
+  await expect.poll(() => list(first)).toEqual(keys)
+  await first.events.resetUrlConsumer('billing', 'now')
+  await first.events.deadLetterQueue('billing').discard(keys[1])
+
+  const current = await member(createServer, 'current', first.url, consumers)
+  const notesOn = async ({ events }: Server) =>
+    (await events.answerProgress({ name: notesName('billing'), listFrom: '' })).handled.join()
+  await expect.poll(() => notesOn(first), { timeout: 90_000 }).toContain(`${keys[0]}0//`)
+  for (const node of [first, second, current]) expect(await list(node)).toEqual([keys[0], keys[2]])
+  await second.events.deadLetterQueue('billing').discard(keys[0])
+  for (const node of [first, second, current]) expect(await list(node)).toEqual([keys[2]])
+}, 120_000)

@@ -2,6 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { type Records, segment, unsegment } from '../log/records.ts'
 import { Progress } from './progress.ts'
 import { FIRST_RUN, notesName, runAfter, type RunId } from './runs.ts'
+import { formatRange, type SettledRange, SettledRanges } from './settled-ranges.ts'
 import { lower } from './share.ts'
 import { progressKeys } from './unread.ts'
 
@@ -51,12 +52,13 @@ export function localNoteStore(records: Records, name: string): NoteStore {
  * The dead letters and resets of a consumer, stored as the handled keys of a second progress. Its copies merge by
  * union, so a note is never changed:
  *
- *     rRUN/dead/KEY/WHY   the event was set aside
- *     rRUN/dead/KEY/      that is settled: it was delivered or discarded
- *     rRUN/reset          this run has begun
+ *     rRUN/dead/KEY/WHY       the event was set aside
+ *     rRUN/dead/KEY/          that is settled: it was delivered or discarded
+ *     rRUN/dead/KEY0//BELOW   all dead letters after this one are settled, up to the note BELOW
+ *     rRUN/reset              this run has begun
  *
- * Notes are pruned by the position of that progress. Positions only advance, and notes below one are ignored, so a
- * member that returns with pruned notes brings none back.
+ * Notes are pruned by the position of that progress, and behind an open dead letter by such a settled range. Both only
+ * grow, and the notes that they cover are ignored, so a member that returns with pruned notes reopens nothing.
  */
 export class Notes {
   readonly #name: string
@@ -95,31 +97,16 @@ export class Notes {
 
   /** Lists the dead letters that are open according to this disk, by run and key. */
   async openLetters(): Promise<NotedLetter[]> {
-    await this.#open()
-    const open: NotedLetter[] = []
-    let last = ''
-    for (let from = this.#progress.position; ;) {
-      const page = await this.#progress.list(from, PAGE_NOTES)
-      for (const note of page) {
-        const [, kind, key = '', why = ''] = note.split('/')
-        const letter = note.slice(0, note.length - why.length)
-        // The note that settles a dead letter comes first among its notes.
-        if (kind === 'dead' && why !== '' && letter !== last)
-          open.push({ key, run: runOf(note), why: unsegment(why) })
-        last = letter
-      }
-      if (page.length < PAGE_NOTES) break
-      from = `${page.at(-1)} `
-    }
-    // The position may have advanced meanwhile, and stands for the notes that were pruned.
-    return open.filter(({ key, run }) => !this.#isPruned(run, key))
+    return (await this.#read()).open
   }
 
   /** @param isHandled tells whether another member has finished the event, so that the note is not needed */
   async setAside({ key, run, why }: NotedLetter, isHandled: () => boolean): Promise<void> {
     await this.#open()
-    await this.#store.save([`${lettersOf(run)}${key}/${segment(why.slice(0, MAX_WHY) || '?')}`])
-    if (!this.#isPruned(run, key) || isHandled()) return
+    const note = `${lettersOf(run)}${key}/${segment(why.slice(0, MAX_WHY) || '?')}`
+    await this.#store.save([note])
+    const { ranges } = await this.#read()
+    if (!(this.#isPruned(run, key) || ranges.has(note)) || isHandled()) return
     const cause = 'its dead letters belong to a later run; unless it was just reset, forget it'
     throw skerryError('EVENTS_CONSUMER_BLOCKED', this.#name, cause)
   }
@@ -130,18 +117,78 @@ export class Notes {
   }
 
   /**
-   * Deletes the notes before the first open dead letter.
+   * Deletes the notes of settled dead letters and of earlier resets.
    * @param handledBelow the run's position; only later events can still become dead letters
    */
   async prune(run: RunId, handledBelow: string, isStopped: () => boolean): Promise<void> {
     await this.pull()
-    const [first] = await this.openLetters()
+    const { open, ranges } = await this.#read()
     const end = lettersOf(run) + handledBelow
-    const below = first ? lower(end, lettersOf(first.run) + first.key) : end
+    const starts = open.map((letter) => lettersOf(letter.run) + letter.key)
+    const behindOpen = starts.map((start, at) => ({
+      from: `${start}0`,
+      below: lower(end, starts[at + 1] ?? end),
+    }))
+    await this.#pruneBelow(ranges.skip(lower(end, starts[0] ?? end)), isStopped)
+    await this.#saveRanges(behindOpen, isStopped)
+    await this.removeSettled(isStopped)
+  }
+
+  /** Deletes the notes in settled ranges from this disk. A member that does not run the consumer must do that too. */
+  async removeSettled(isStopped: () => boolean): Promise<void> {
+    const ranges = new SettledRanges()
+    for await (const page of this.#readPages()) {
+      if (isStopped()) return
+      await this.#progress.remove(page.flatMap((note) => ranges.visit(note) ?? []))
+    }
+  }
+
+  async #pruneBelow(below: string, isStopped: () => boolean): Promise<void> {
     const [oldest] = await this.#progress.list('', 1)
     if (oldest === undefined || oldest >= below || isStopped()) return
     await this.#progress.adopt({ key: below, isStart: false })
     await this.#progress.prune(isStopped)
+  }
+
+  /** Saves only the ranges that have notes in them. */
+  async #saveRanges(ranges: readonly SettledRange[], isStopped: () => boolean): Promise<void> {
+    const notes: string[] = []
+    for (const range of ranges) {
+      if (isStopped()) return
+      // The notes of earlier ranges from the same place sort below this key.
+      const [first] = await this.#progress.list(`${range.from}0`, 1)
+      if (first !== undefined && first < range.below) notes.push(formatRange(range))
+    }
+    if (notes.length > 0 && !isStopped()) await this.#store.save(notes)
+  }
+
+  async #read(): Promise<{ open: NotedLetter[]; ranges: SettledRanges }> {
+    const open: NotedLetter[] = []
+    const ranges = new SettledRanges()
+    let last = ''
+    for await (const page of this.#readPages()) {
+      for (const note of page) {
+        if (ranges.visit(note) === note) continue
+        const [, kind, key = '', why = ''] = note.split('/')
+        const letter = note.slice(0, note.length - why.length)
+        // The note that settles a dead letter comes first among its notes.
+        if (kind === 'dead' && why !== '' && letter !== last)
+          open.push({ key, run: runOf(note), why: unsegment(why) })
+        last = letter
+      }
+    }
+    // The position may have advanced meanwhile, and stands for the notes that were pruned.
+    return { open: open.filter(({ key, run }) => !this.#isPruned(run, key)), ranges }
+  }
+
+  async *#readPages(): AsyncGenerator<string[], void> {
+    await this.#open()
+    for (let from = this.#progress.position; ;) {
+      const page = await this.#progress.list(from, PAGE_NOTES)
+      yield page
+      if (page.length < PAGE_NOTES) return
+      from = `${page.at(-1)} `
+    }
   }
 
   #isPruned(run: RunId, key: string): boolean {

@@ -179,6 +179,12 @@ export class Progress {
     }
   }
 
+  /** Deletes handled keys from this disk alone. Other copies may bring them back. */
+  async remove(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0)
+      await this.#records.write(keys.map((key) => ({ key: this.#keys.handled + key })))
+  }
+
   #pendingChange(keys: readonly string[]): RecordChange {
     return { key: this.#keys.pending, value: keys.length > 0 ? JSON.stringify(keys) : undefined }
   }

@@ -113,7 +113,9 @@ export class StoppedConsumers {
   async #countDeadLetters(name: string): Promise<number> {
     const { records } = this.#host
     if (!hasNotes(records, name)) return 0
-    const letters = await new Notes(name, localNoteStore(records, notesName(name))).openLetters()
+    const notes = new Notes(name, localNoteStore(records, notesName(name)))
+    await notes.removeSettled(() => this.#isClosed)
+    const letters = await notes.openLetters()
     return new Set(letters.map(({ key }) => key)).size
   }
 
