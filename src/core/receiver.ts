@@ -3,6 +3,8 @@ export interface Message {
   /** Depends only on the content, so a retry, another server and a restored node repeat it. */
   readonly id: string
   readonly body: string
+  /** True if the sender splits this message after a time-out. It then gets no extra time for its size. */
+  readonly isDivisible?: boolean
 }
 
 const MIN_RETRY_AFTER_MS = 1000
@@ -20,6 +22,9 @@ export class ResponseError extends Error {
     this.retryAfterMs = retryAfterMs
   }
 }
+
+/** The time limit of a request has passed without a response. */
+export class ResponseTimeout extends Error {}
 
 /** Returns the pause that a receiver has asked for by `Retry-After`, within limits. */
 export function askedPauseMs(error: unknown): number | undefined {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { type Message, ResponseError } from '../../src/core/receiver.ts'
+import { type Message, ResponseError, ResponseTimeout } from '../../src/core/receiver.ts'
 import { sleep } from '../../src/core/sleep.ts'
 import { notesName } from '../../src/events/consumers/runs.ts'
 import type { UrlOptions } from '../../src/events/consumers/url-consumer.ts'
@@ -23,12 +23,18 @@ async function billing(options: Partial<CoordinatorOptions> = {}, more: Partial<
     bad: new Set<string>(),
     outage: undefined as Error | undefined,
     requests: 0,
+    /** The size of each request. One above `most` fails with `tooLarge`. */
+    sizes: [] as number[],
+    most: Infinity,
+    tooLarge: new ResponseError(504) as Error,
     taken: [] as Data[],
   }
   const send = async ({ body }: Message) => {
     const { data } = JSON.parse(body) as { data: Data }
     books.requests++
+    books.sizes.push(data.events.length)
     if (books.outage) throw books.outage
+    if (data.events.length > books.most) throw books.tooLarge
     if (data.events.some(({ key }) => books.bad.has(key))) throw new ResponseError(422)
     books.taken.push(data)
   }
@@ -97,6 +103,42 @@ test('an outage at the last attempt makes no dead letter', async () => {
   books.bad.clear()
   await env.advance(30_000)
   expect(taken()).toEqual(keys)
+})
+
+test.each<readonly [string | number, Error]>([
+  ['a time-out', new ResponseTimeout('no response in 15 s')],
+  ...[408, 413, 504, 524].map((status) => [status, new ResponseError(status)] as const),
+])('a batch is halved after %s, and the next ones keep that size', async (_, tooLarge) => {
+  const { site, env, books, taken } = await billing({}, { batchSize: 8 })
+  Object.assign(books, { most: 3, tooLarge })
+  const keys = await site.put('a1', 16)
+  await env.advance(3_000)
+  expect([books.sizes, taken()]).toEqual([[8, 4, 2, 2, 2, 2, 2, 2, 2, 2], keys])
+})
+
+test('time-outs make no dead letter, are a finding from the third on, and the batches grow again', async () => {
+  const { site, env, books, taken, listed, findings } = await billing({}, { batchSize: 8 })
+  books.outage = new ResponseTimeout('no response in 15 s')
+  const keys = await site.put('a1', 40)
+  while (books.requests < 3) await env.advance(50)
+  expect(findings()).toMatchObject([{ kind: 'consumer', urgency: 'now' }])
+  await env.advance(20_000)
+  expect([books.sizes.slice(0, 6), await listed()]).toEqual([[8, 4, 2, 1, 1, 1], []])
+  Object.assign(books, { outage: undefined, sizes: [] })
+  await env.advance(30_000)
+  expect([books.sizes, taken()]).toEqual([[...Array<number>(20).fill(1), 2, 2, 4, 4, 8], keys])
+})
+
+test('after a dead letter, further bad events cause no pause, and an outage still does', async () => {
+  const { site, env, books, putBad, taken, queue } = await billing()
+  await putBad(20)
+  const good = await site.put('a1', 1)
+  await env.advance(2_000)
+  expect([taken(), queue().size]).toEqual([good, 20])
+  Object.assign(books, { outage: new ResponseError(503), requests: 0 })
+  await site.put('a1', 1)
+  await env.advance(3_000)
+  expect(books.requests).toBeLessThan(7)
 })
 
 test('an event counts as handled only once a majority has its dead letter', async () => {
@@ -223,6 +265,17 @@ test('a reset sends events again while a member is down, and only the own name s
   expect((await site.at('a3').answerProgress({ name: 'billing' })).copy).toBeUndefined()
 })
 
+test("a reset to the start also sends the events before the option 'from'", async () => {
+  const { site, env, taken, reset } = await billing({}, { from: '20260101T0001' })
+  const early = await site.put('a1', 2)
+  await env.advance(70_000)
+  const late = await site.put('a1', 1)
+  await env.advance(3_000)
+  await env.pass(reset('a1', 'start'))
+  await env.advance(5_000)
+  expect([taken(), taken(1)]).toEqual([late, [...early, ...late]])
+})
+
 test('of two simultaneous resets, the earlier start counts', async () => {
   const { site, env, taken, reset } = await billing()
   const keys = await site.put('a1', 3)
@@ -281,6 +334,36 @@ test('notes are pruned up to the first open one, and a member that returns with 
   expect([taken(2).sort(), await notesOn('a3')]).toEqual([keys, await notesOn('a1')])
 })
 
+test('settled notes behind open dead letters are pruned, and a member that returns with them reopens none', async () => {
+  const { site, env, putBad, queue, listed, reset, notesOn } = await billing({}, { by: 'key' })
+  const keys = (await putBad(5)) as [string, string, string, string, string]
+  const notedOn = async (id: string) =>
+    (await notesOn(id)).flatMap((note) => note.split('/')[2] ?? [])
+  await env.advance(5_000)
+  await env.pass(reset('a1', 'now'))
+  await env.advance(5_000)
+  site.away.add('a3')
+  site.muted.add('a3')
+  for (const key of [keys[1], keys[3], keys[4]]) await env.pass(queue().discard(key))
+  await env.advance(80_000)
+  // Each open one is followed by the note of its settled range.
+  const left = [keys[0], `${keys[0]}0`, keys[2], `${keys[2]}0`]
+  expect([await notedOn('a1'), await notedOn('a2'), await notedOn('a3')]).toEqual([
+    left,
+    left,
+    keys,
+  ])
+  // This member no longer runs the consumer, and its memory has none of the pruned notes.
+  await env.pass(site.start('a2'))
+  site.away.clear()
+  site.muted.clear()
+  for (const id of IDS) expect(await listed(id)).toEqual([keys[0], keys[2]])
+  await env.pass(queue().discard(keys[2]))
+  await env.advance(130_000)
+  for (const id of IDS) expect(await notedOn(id)).toEqual(left.slice(0, 2))
+  expect(await listed()).toEqual([keys[0]])
+})
+
 test('forgetting a consumer deletes its runs and its dead letters on all members', async () => {
   const { site, env, putBad, reset, notesOn } = await billing()
   await putBad(1)
@@ -326,18 +409,25 @@ test.each([true, false])(
   },
 )
 
-test('a program that takes over the name of a reset consumer loses no dead letter below the pruned notes', async () => {
-  const { site, env, reset } = await billing()
-  await env.pass(reset('a1', 'now'))
-  await env.pass(reset('a1', 'now'))
-  await env.advance(200_000)
-  for (const id of IDS) await env.pass(site.start(id))
-  const [key] = await site.put('a1', 1)
-  const options = { keepDeadLetters: true, maxAttempts: 1 }
-  const consumer = site.at('a1').consume('billing', () => Promise.reject(new Error('no')), options)
-  await env.advance(5_000)
-  expect(consumer.status().stuck).toMatchObject({ key })
-})
+test.each([0, 1])(
+  'a program that takes over the name of a reset consumer with %i dead letters loses none among the pruned notes',
+  async (open) => {
+    const { site, env, reset, putBad } = await billing()
+    await putBad(open)
+    await env.advance(5_000)
+    await env.pass(reset('a1', 'now'))
+    await env.pass(reset('a1', 'now'))
+    await env.advance(200_000)
+    for (const id of IDS) await env.pass(site.start(id))
+    const [key] = await site.put('a1', 1)
+    const options = { keepDeadLetters: true, maxAttempts: 1 }
+    const consumer = site
+      .at('a1')
+      .consume('billing', () => Promise.reject(new Error('no')), options)
+    await env.advance(5_000)
+    expect(consumer.status().stuck).toMatchObject({ key })
+  },
+)
 
 test("a stopped consumer's dead letters stay a finding, and can be discarded but not replayed", async () => {
   const { site, env } = await group()

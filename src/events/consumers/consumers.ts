@@ -73,8 +73,8 @@ export class Consumers {
     }
     const named = this.#add(name, options)
     const handle = (events: readonly ClaimedText[]) => handler(events.map(parsed))
-    // `isOutage` is internal, and a program may pass a setting of its own under that name.
-    const given = { ...options, batchSize, isOutage: undefined }
+    // `errorKinds` is internal, and a program may pass a setting of its own under that name.
+    const given = { ...options, batchSize, errorKinds: undefined }
     if (!options.keepDeadLetters) return this.#beginRun(named, FIRST_RUN, handle, given)
     const notes = this.progress.openNotes(name, options.worker !== undefined)
     const redeliver = (event: ClaimedText) => handle([event])

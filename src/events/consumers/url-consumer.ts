@@ -1,7 +1,7 @@
 import type { Worker } from '../../cluster/work/worker.ts'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
-import { type Message, ResponseError } from '../../core/receiver.ts'
+import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
 import { keyBound } from '../log/bounds.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
@@ -39,6 +39,8 @@ export interface UrlHost extends ConsumerHost {
 
 const BATCH_SIZE = 100
 const DEAD_LETTER_ON = [413, 422]
+/** The statuses of a request that is too large, or takes too long to arrive or to be answered. 524 is Cloudflare's. */
+const TOO_LARGE_ON = [408, 413, 504, 524]
 const MAX_ATTEMPTS = 3
 /** The number of polls for events between two checks for a reset. */
 const POLLS_PER_CHECK = 2
@@ -54,6 +56,11 @@ export function startKey(from: unknown, nowMs: number): string | undefined {
   } catch {
     return undefined
   }
+}
+
+function isTooLarge(error: unknown): boolean {
+  if (error instanceof ResponseError) return TOO_LARGE_ON.includes(error.status)
+  return error instanceof ResponseTimeout
 }
 
 /** Posts events to a receiver. Runs a consumer whose handler is the request, and replaces it after each reset. */
@@ -155,7 +162,7 @@ export class UrlConsumer {
       batchSize,
       maxAttempts: MAX_ATTEMPTS,
       deadLetter: ({ key }, error) => queue.add(key, error),
-      isOutage: this.#isOutage,
+      errorKinds: { isOutage: this.#isOutage, isTooLarge },
     })
     if (run !== FIRST_RUN) void this.#forgetting.wake()
   }
@@ -191,8 +198,9 @@ export class UrlConsumer {
     const items = events.map(({ key, text }) => `{"key":"${key}","event":${text}}`)
     const fields = `"consumer":${JSON.stringify(this.#name)},"run":${runNumber(this.queue.run)}`
     const body = `{"type":"events","data":{${fields}${moreFields},"events":[${items.join()}]}}`
+    const id = `msg_${env.hash(body).slice(0, 32)}`
     try {
-      await this.#options.send({ id: `msg_${env.hash(body).slice(0, 32)}`, body })
+      await this.#options.send({ id, body, isDivisible: events.length > 1 })
     } catch (error) {
       this.#failure = { why: messageOf(error), atMs: env.monotonicMs() }
       throw error

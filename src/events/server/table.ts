@@ -33,7 +33,7 @@ export interface UrlConsumerOptions {
   readonly from?: string | undefined
   /** The most events in one request, from 1 to 10,000; default 100. */
   readonly batchSize?: number | undefined
-  /** The time limit of a request, in milliseconds; default 15,000. */
+  /** The time limit of a request, in milliseconds. Default: 15,000, and more for a large single event. */
   readonly timeoutMs?: number | undefined
   /** The statuses by which the receiver refuses events, which then become dead letters; default 413 and 422. */
   readonly deadLetterOn?: readonly number[] | undefined

@@ -1,6 +1,6 @@
 import type { Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
-import { type Message, ResponseError } from '../../core/receiver.ts'
+import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
 import { type Logger, warnOperator } from '../../server/log.ts'
 import { invalid } from '../../server/options/kinds.ts'
 import type { ByName } from '../../server/receivers/options.ts'
@@ -14,7 +14,7 @@ interface Resolved extends UrlOptions {
   readonly isShared: boolean
 }
 
-/** Below `handoverTimeoutMs`, so that a stop or a handover can wait for a request. */
+/** Below `handoverTimeoutMs`, so that a stop or a handover can wait for a request. A large event gets more. */
 const TIMEOUT_MS = 15_000
 
 /**
@@ -28,10 +28,9 @@ export function resolveUrlConsumers(
 ): Resolved[] {
   return Object.entries(consumers).map(([name, given]) => {
     const option = `consumers.${name}`
-    const { by, batchSize, deadLetterOn, shared: isShared = false, timeoutMs = TIMEOUT_MS } = given
-    const { perNode } = given
+    const { by, batchSize, deadLetterOn, shared: isShared = false, perNode } = given
     if (perNode && isShared) invalid(`${option}.perNode`, perNode, 'it needs shared: false')
-    const receiver = new Receiver(option, { ...given, timeoutMs }, env)
+    const receiver = new Receiver(option, given, env, TIMEOUT_MS)
     const from = startKey(given.from, wallMs(env))
     if (from === undefined && given.from !== undefined)
       invalid(`${option}.from`, given.from, 'use start, now, an event key or an ISO 8601 time')
@@ -41,8 +40,11 @@ export function resolveUrlConsumers(
     }
     const send = (message: Message) =>
       receiver.send(message).catch((error: unknown) => {
+        if (error instanceof ResponseError) throw error
         // The log shows an error with its cause, which may repeat the URL.
-        throw error instanceof ResponseError ? error : new Error(messageOf(error))
+        throw error instanceof ResponseTimeout
+          ? new ResponseTimeout(error.message)
+          : new Error(messageOf(error))
       })
     return {
       name,

@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { reasonOf } from '../../core/reason.ts'
-import { type Message, ResponseError } from '../../core/receiver.ts'
+import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
 import { send, textWithin } from '../../runtime/http.ts'
 import { proxyHost, proxyRemark } from '../../runtime/proxy.ts'
 import { VERSION } from '../version.ts'
@@ -14,11 +14,11 @@ export interface ReceiverOptions {
   readonly url: string
   readonly secretFile: string
   readonly headersFile?: string | undefined
-  /** Default: 30 s, and more for a large body. */
+  /** Default: the receiver's base time, and more for a large body. */
   readonly timeoutMs?: number | undefined
 }
 
-const TIMEOUT_MS = 30_000
+const BASE_TIMEOUT_MS = 30_000
 
 /** A large entry gets more time, or it would never pass a slow link. */
 const MIN_BYTES_PER_MS = 4
@@ -33,15 +33,17 @@ export class Receiver {
   readonly #name: string
   readonly #options: ReceiverOptions
   readonly #env: Env
+  readonly #baseTimeoutMs: number
 
   /**
    * @param name the option that `options` come from, such as `webhooks.books`
    * @throws SKERRY_OPTION_INVALID
    */
-  constructor(name: string, options: ReceiverOptions, env: Env) {
+  constructor(name: string, options: ReceiverOptions, env: Env, baseTimeoutMs = BASE_TIMEOUT_MS) {
     this.#name = name
     this.#options = options
     this.#env = env
+    this.#baseTimeoutMs = baseTimeoutMs
     this.url = this.#read('url', parseUrl)
     this.#read('secretFile', readSecrets)
     this.#read('headersFile', readHeaders)
@@ -73,7 +75,8 @@ export class Receiver {
     const [{ url }, headers] = [this, this.#headersOf(message.id, body)]
     const request = new AbortController()
     const { signal } = request
-    const limitMs = this.#options.timeoutMs ?? TIMEOUT_MS + body.length / MIN_BYTES_PER_MS
+    const transferMs = message.isDivisible ? 0 : body.length / MIN_BYTES_PER_MS
+    const limitMs = this.#options.timeoutMs ?? this.#baseTimeoutMs + transferMs
     const abort = () =>
       request.abort(
         new Error(
@@ -85,7 +88,8 @@ export class Receiver {
     try {
       return await send({ url, method: 'POST', body, headers, signal, mayProxy: true })
     } catch (cause) {
-      throw new Error(reasonOf(cause) + proxyRemark(url), { cause })
+      const Failure = signal.aborted ? ResponseTimeout : Error
+      throw new Failure(reasonOf(cause) + proxyRemark(url), { cause })
     } finally {
       cancel()
       stop?.removeEventListener('abort', abort)

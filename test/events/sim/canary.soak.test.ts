@@ -6,6 +6,7 @@ import { AnswerCheck } from '../../../src/events/peers/identity.ts'
 import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storage.ts'
 import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
 import { Nodes } from '../../../src/events/reading/nodes.ts'
+import { BatchLimit } from '../../../src/events/consumers/batch-limit.ts'
 import { Notes } from '../../../src/events/consumers/notes.ts'
 import { Progress } from '../../../src/events/consumers/progress.ts'
 import { ProgressCopy } from '../../../src/events/consumers/progress-copy.ts'
@@ -204,6 +205,16 @@ test('an outage that makes dead letters is detected', async () => {
     start.call(this, name, { ...options, deadLetterOn: [422, 500] })
   })
   expect(await posting()).toContain('is a dead letter, and was not refused')
+})
+
+test('a batch that stays too large for a slow receiver is detected', async () => {
+  vi.spyOn(BatchLimit.prototype, 'shrink').mockReturnValue()
+  expect(await posting()).toContain('never passes')
+})
+
+test('settled notes that stay behind an open dead letter are detected', async () => {
+  vi.spyOn(Notes.prototype, 'removeSettled').mockResolvedValue()
+  expect(await posting()).toContain('behind an open one')
 })
 
 test('a settled dead letter that opens again is detected', async () => {

@@ -1,9 +1,9 @@
 import type { Worker } from '../../../src/cluster/work/worker.ts'
 import { SkerryError } from '../../../src/core/errors.ts'
-import { type Message, ResponseError } from '../../../src/core/receiver.ts'
+import { type Message, ResponseError, ResponseTimeout } from '../../../src/core/receiver.ts'
 import { sleep } from '../../../src/core/sleep.ts'
 import type { Coordinator } from '../../../src/events/coordinator.ts'
-import { notesName, type RunId } from '../../../src/events/consumers/runs.ts'
+import { notesName, type RunId, runName } from '../../../src/events/consumers/runs.ts'
 import { keyAt, wallMs } from '../../../src/events/log/key.ts'
 import { ConsumerScenario, type Machine, PACE, type Reading } from './consumer-scenario.ts'
 import type { Running } from './node.ts'
@@ -31,12 +31,19 @@ const NAME = 'billing'
 const NO_ANSWER = new Error('no response')
 /** Longer than a pause and the timeouts of a command. One that takes longer is on a member that has died. */
 const COMMAND_MS = 300_000
+/** The time limit of a request to a slow receiver. It is short, so that single events still keep up with the puts. */
+const LIMIT_MS = 1_000
+/** The most time-outs at one event on one member. Halving brings the largest batch, of 7, down to one event in two. */
+const MAX_TIMEOUTS = 2
 
 /**
  * Checks a shared consumer with a URL, whose receiver has outages and refuses some events, while an operator resets it,
  * also at two members at once, and lists, replays and discards its dead letters.
  * - Each acknowledged event from the last reset's start on reaches the receiver in the last run, or is a dead letter.
  * - A dead letter is listed until it is delivered or discarded, and never again after that. An outage makes none.
+ * - With odd seeds, the receiver's time follows the batch, and it takes nothing of a batch that exceeds the time limit.
+ *   No member runs into that limit again and again at one event.
+ * - The notes of settled dead letters are pruned, also behind an open one.
  * - No reset is undone, and no member returns to an earlier run.
  * - In the end, all members list the same dead letters, and have forgotten the earlier runs.
  */
@@ -50,6 +57,8 @@ export class PostingScenario extends ConsumerScenario {
     simultaneous: 0,
     blockedCommands: 0,
     pruned: 0,
+    prunedBehindOpen: 0,
+    timeouts: 0,
   }
   protected override poisonOneIn = 10
   readonly #poison = new Map<string, Poison>()
@@ -62,18 +71,27 @@ export class PostingScenario extends ConsumerScenario {
   #lastResetAt = -Infinity
   #outageUntil = 0
   #operator: Promise<void> | undefined
+  /** The time that the receiver needs for each event of a batch. */
+  readonly #eventMs: number
+
+  constructor(seed: number) {
+    super(seed)
+    this.#eventMs = seed % 2 === 0 ? 0 : LIMIT_MS * (0.3 + 0.6 * this.env.random())
+  }
 
   protected async consume(machine: Machine, running: Running, worker: Worker): Promise<void> {
     const { coordinator } = running
     const { by, batchSize } = this.sharing
     let lowestRun = this.#lastRun
-    const send = ({ body }: Message) => {
+    const timeouts = new Map<string, number>()
+    const send = async ({ body }: Message) => {
       const { data } = JSON.parse(body) as { data: Request }
       if (!data.replay && data.run < lowestRun)
         this.fail(`${machine.node.id} sends in run ${data.run}, so a reset is undone`)
       if (!data.replay) lowestRun = data.run
       this.onCall?.(machine)
-      return this.#receive(running, data)
+      await this.#work(running, data, timeouts)
+      await this.#receive(running, data)
     }
     coordinator.on('consumerDeadLetter', (_name, key) => this.#noteDeadLetter(coordinator, key))
     coordinator.consumeByUrl(NAME, { ...PACE, by, batchSize, worker, host: 'books', send })
@@ -82,7 +100,7 @@ export class PostingScenario extends ConsumerScenario {
   }
 
   protected isOwnError(error: unknown): boolean {
-    return error === NO_ANSWER || error instanceof ResponseError
+    return error === NO_ANSWER || error instanceof ResponseError || error instanceof ResponseTimeout
   }
 
   protected override putting(key: string, { isPoison }: Reading): void {
@@ -114,7 +132,30 @@ export class PostingScenario extends ConsumerScenario {
     for (const member of members)
       if ((await this.#list(member)).join() !== listed.join())
         this.fail('the lists of members differ')
+    await this.#verifyPruningBehindOpen(members[0]!, listed, run)
     await this.#verifyCleanUp(members[0]!, run)
+  }
+
+  async #verifyPruningBehindOpen(member: Running, listed: string[], run: number): Promise<void> {
+    const [open, ...later] = listed
+    if (open === undefined) return
+    const queue = member.coordinator.deadLetterQueue(NAME)
+    for (const key of later) {
+      await queue.discard(key)
+      this.#poison.get(key)!.discardedAt = this.env.monotonicMs()
+    }
+    const name = runName(NAME, queue.run)
+    const { position } = await member.coordinator.answerProgress({ name })
+    const settled = later.filter((key) => position?.isStart === false && key < position.key)
+    await this.sleep(COMMAND_MS)
+    for (const { node } of this.machines) {
+      const call = { name: notesName(NAME), listFrom: '' }
+      const { handled } = await node.running!.coordinator.answerProgress(call)
+      const kept = settled.find((key) => handled.some((note) => note.split('/')[2] === key))
+      if (kept) this.fail(`${node.id} keeps the notes of ${kept} behind an open one in run ${run}`)
+    }
+    if ((await this.#list(member)).join() !== open) this.fail(`${open} is not the one dead letter`)
+    this.counts.prunedBehindOpen += settled.length
   }
 
   async #verifyCleanUp(member: Running, run: number): Promise<void> {
@@ -136,6 +177,18 @@ export class PostingScenario extends ConsumerScenario {
     await coordinator.put(key, { device: 'd0', isPoison: false }, 'ONE')
     if (!(await this.until(() => this.#taken.has(key)))) this.fail('a new event is never sent')
     return this.#taken.get(key)?.run ?? 0
+  }
+
+  /** @param timeouts the member's time-outs so far, by the run and the first key of the batch */
+  async #work({ life }: Running, { run, events }: Request, timeouts: Map<string, number>) {
+    const neededMs = this.#eventMs * events.length
+    if (neededMs > 0) await sleep(life, Math.min(neededMs, LIMIT_MS))
+    if (neededMs <= LIMIT_MS) return
+    const place = `${events[0]!.key} in run ${run}`
+    timeouts.set(place, (timeouts.get(place) ?? 0) + 1)
+    if (timeouts.get(place)! > MAX_TIMEOUTS) this.fail(`the batch from ${place} never passes`)
+    this.counts.timeouts++
+    throw this.env.pick(2) === 0 ? new ResponseTimeout('no response') : new ResponseError(504)
   }
 
   async #receive({ life, coordinator }: Running, { run, replay, events }: Request): Promise<void> {
