@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ClientError } from '../../../src/client/error.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
@@ -52,7 +53,9 @@ async function outboxWith(
     outbox.lost()
     void outbox.opened(hello)
   }
-  const user = { name: 'o', platform: system, status, ask, reconnect, changed: () => undefined }
+  // Node 24 has Web Locks, and a delivery that a test leaves unanswered keeps the lock of this name.
+  const name = randomUUID()
+  const user = { name, platform: system, status, ask, reconnect, changed: () => undefined }
   const outbox = await openOutbox(storage, user)
   onTestFinished(() => {
     outbox.close()
