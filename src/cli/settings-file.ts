@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { messageOf, skerryError } from '../core/errors.ts'
 import { isRecord } from '../core/value.ts'
+import { decodeText } from '../runtime/decoding.ts'
 import { parseSecretJson } from '../server/access/secret-json.ts'
-import { decodedText } from './text.ts'
 
 /**
  * Reads the JSON object in the file that a flag names. No error quotes it, since it may hold a password.
@@ -11,7 +11,7 @@ import { decodedText } from './text.ts'
 export function readSettingsFile(flag: string, file: string): Record<string, unknown> {
   let values: unknown
   try {
-    values = parseSecretJson(decodedText(readFileSync(file)))
+    values = parseSecretJson(decodeText(readFileSync(file)))
   } catch (error) {
     const why = `it must be a readable JSON file: ${messageOf(error)}`
     throw skerryError('OPTION_INVALID', flag, file, why)

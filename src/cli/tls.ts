@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { skerryError } from '../core/errors.ts'
-import { encodingOf } from '../core/text.ts'
+import { decodeText } from '../runtime/decoding.ts'
 import { trustedByNode } from '../runtime/certificates.ts'
 
 export interface TlsFlags {
@@ -53,8 +53,7 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
 /** Reads a PEM file, and validates it by making a TLS context. */
 function pem(flag: string, file: string, used: (text: string) => object): string {
   try {
-    const bytes = readFileSync(file)
-    const text = new TextDecoder(encodingOf(bytes)).decode(bytes)
+    const text = decodeText(readFileSync(file))
     createSecureContext(used(text))
     return text
   } catch (error) {

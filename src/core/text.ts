@@ -1,20 +1,3 @@
-/** Detects UTF-16 by its byte order mark or by a zero in the first two bytes; otherwise assumes UTF-8. */
-export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if ((first === 0xff && second === 0xfe) || (first! > 0 && second === 0)) return 'utf-16le'
-  return (first === 0xfe && second === 0xff) || (first === 0 && second! > 0) ? 'utf-16be' : 'utf-8'
-}
-
-/** The code page that Excel and old editors use in western Europe and America. */
-export const WINDOWS_1252 = 'windows-1252'
-
-/** The characters of Windows-1252 from 0x80 to 0x9f. Five of these bytes are unassigned. */
-const HIGH = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
-
-/** Reinterprets text that was decoded as Latin-1 as Windows-1252. Some releases of Node confuse the two. */
-export function fromLatin1(text: string): string {
-  return text.replace(/[\x80-\x9f]/g, (sign) => HIGH[sign.charCodeAt(0) - 0x80]!)
-}
-
 /** The length from which a text is at least a quarter of any request, so a copy would free little. */
 export const MAX_DETACHED = 4 * 1024 * 1024
 

@@ -87,12 +87,16 @@ test('--keep removes only backups with the same recipients, and none if the new 
   expect(markersIn(kept[3]!.dir, MARKERS)).toEqual([])
 })
 
-test('an identity file may be in UTF-16, and may also list a hardware key', async () => {
+test('an identity file must be UTF-8, and may also list a hardware key', async () => {
   const { file, secret, recipient } = await keyPair()
   const { dir, stderr } = await (await office()).backUp([recipient])
   expect(stderr).toBe('')
-  writeFileSync(file, `\ufeff# created\r\nAGE-PLUGIN-YUBIKEY-1QQ\r\n${secret}\r\n`, 'utf16le')
-  expect((await run(['restore', dir, '--data', scratchDir(), '--identity', file])).code).toBe(0)
+  const text = `\ufeff# created\r\nAGE-PLUGIN-YUBIKEY-1QQ\r\n${secret}\r\n`
+  const restore = () => run(['restore', dir, '--data', scratchDir(), '--identity', file])
+  writeFileSync(file, text, 'utf16le')
+  expect((await restore()).stderr).toContain('it is not UTF-8 text; save it as UTF-8')
+  writeFileSync(file, text)
+  expect((await restore()).code).toBe(0)
 })
 
 test('decrypted records of another node are refused, although their number fits', async () => {

@@ -66,12 +66,14 @@ test('the log in words leaves out empty fields, and has others as JSON', () => {
   expect(inWords(JSON.stringify(fields)).slice(9)).toBe('35    m n={"message":1}\n')
 })
 
-test('a list in a variable may begin with a bracket, and a config file may be in UTF-16', () => {
+test('a list in a variable may begin with a bracket, and a config file must be UTF-8', () => {
   expect(resolveSettings({}, { SKERRY_KEY: '[a]/*,b' })).toEqual({
     keys: [{ path: '[a]/*' }, { path: 'b' }],
   })
   const config = join(scratchDir(), 'skerry.json')
   writeFileSync(config, Buffer.from('\ufeff{"data":"dir"}', 'utf16le'))
+  expect(() => resolveSettings({ config }, {})).toThrow('save it as UTF-8')
+  writeFileSync(config, '\ufeff{"data":"dir"}')
   expect(resolveSettings({ config }, { SKERRY_MEMORY: 'false' })).toMatchObject({ data: 'dir' })
 })
 

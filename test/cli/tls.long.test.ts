@@ -51,15 +51,14 @@ async function guarded() {
 
 test('certificates and keys with a byte order mark are read, as Windows saves them', async () => {
   const { env, shown } = await guarded()
-  for (const [file, encoding] of [
-    [shown.cert, 'utf8'],
-    [shown.key, 'utf16le'],
-  ] as const) {
-    await writeFile(file, Buffer.from(`\ufeff${await readFile(file, 'utf8')}`, encoding))
-  }
+  for (const file of [shown.cert, shown.key])
+    await writeFile(file, `\ufeff${await readFile(file, 'utf8')}`)
   expect(await run(['set', 'users/1', '{"n":1}'], env)).toMatchObject({ code: 0, stderr: '' })
   const { url: secure } = await runningNode({ tls: shown })
   expect(secure).toMatch(/^https:/)
+  await writeFile(shown.key, await readFile(shown.key, 'utf8'), 'utf16le')
+  expect((await run(['get', 'users/1'], env)).stderr).toMatch(/--tls-key.*save it as UTF-8/)
+  await expect(runningNode({ tls: shown })).rejects.toThrow(`'${shown.key}' can't be read`)
 })
 
 test('commands show their certificate to a node that asks for one, over HTTPS and WebSockets', async () => {

@@ -102,10 +102,9 @@ test('list prints one line an entry, whatever the data', async () => {
   expect(JSON.parse(stdout.split('\t')[1]!)).toEqual({ a: 1, b: 2 })
 })
 
-test('text in UTF-16 is read rightly, and in a code page refused by name', async () => {
+test('stdin may have a byte order mark, and is refused unless it is UTF-8', async () => {
   const utf16 = Buffer.from('\ufeff{"city":"Zürich"}', 'utf16le')
-  expect(await typed(utf16, 'set', 'city', '-')).toMatchObject({ code: 0 })
-  expect((await node.state.get('city'))?.data).toEqual({ city: 'Zürich' })
+  expect((await typed(utf16, 'set', 'city', '-')).stderr).toMatch(/save it as UTF-8/)
   await typed('\ufeff{"city":"Bern"}', 'set', 'city', '-')
   expect((await node.state.get('city'))?.data).toEqual({ city: 'Bern' })
   const refused = await typed(Buffer.from('{"city":"Zürich"}', 'latin1'), 'set', 'city', '-')
@@ -123,6 +122,6 @@ test('an import refuses a file in a code page, and changes nothing', async () =>
   expect(refused.stderr).toMatch(/^SKERRY_FILE_FAILED: .*save it as UTF-8/)
   expect(await node.state.get('cities/1')).toBeNull()
   writeFileSync(file, Buffer.from(`\ufeff${line}`, 'utf16le'))
-  expect(await skerry('import', file)).toMatchObject({ code: 0 })
+  expect(await skerry('import', file, '--encoding', 'utf-16')).toMatchObject({ code: 0 })
   expect((await node.state.get('cities/1'))?.data).toBe('Zürich')
 })

@@ -10,7 +10,6 @@ import { Query } from '../../src/core/query/query.ts'
 import { Tally } from '../../src/core/query/tally.ts'
 import { exactJson, targetOf } from '../../src/core/query/target.ts'
 import { invalidRange } from '../../src/core/query/words.ts'
-import { encodingOf } from '../../src/core/text.ts'
 import { Watch } from '../../src/core/watch.ts'
 
 const numbers = (length: number) => Array.from({ length }, (_, n) => n)
@@ -25,15 +24,6 @@ test.each([
   ['2100-02-29', undefined],
   ['2026-01-00', undefined],
 ])('the day %s begins at %s', (day, moment) => expect(momentIn(day)).toBe(moment))
-
-test.each([
-  [[0xfe, 0xff], 'utf-16be'],
-  [[0xff, 0x41], 'utf-8'],
-  [[0xfe, 0x41], 'utf-8'],
-  [[0, 0], 'utf-8'],
-])('a text that begins with %j is %s', (bytes, encoding) => {
-  expect(encodingOf(Uint8Array.from(bytes))).toBe(encoding)
-})
 
 test.each([
   [{}, []],

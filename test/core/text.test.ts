@@ -6,7 +6,6 @@ import { crc32, crc32OfAscii } from '../../src/core/crc32.ts'
 import { excerpt, naming, quoted } from '../../src/core/errors/excerpt.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { momentIn } from '../../src/core/moment.ts'
-import { encodingOf, fromLatin1 } from '../../src/core/text.ts'
 import { upgradeError } from '../../src/core/upgrade.ts'
 
 test.each([
@@ -70,24 +69,6 @@ test.each([
     undefined,
   ]),
 ])('the time %s is read as %s', (text, moment) => expect(momentIn(text!)).toBe(moment))
-
-test('UTF-16 is detected by its byte order mark or zero bytes, and Windows-1252 has its own characters', () => {
-  const starts = [
-    [0xff, 0xfe],
-    [0x41, 0],
-    [0, 0x41],
-    [0x41, 0xfe],
-    [0x41, 0xff],
-  ]
-  expect(starts.map((bytes) => encodingOf(Uint8Array.from(bytes)))).toEqual([
-    'utf-16le',
-    'utf-16le',
-    'utf-16be',
-    'utf-8',
-    'utf-8',
-  ])
-  expect(fromLatin1('\x80\x93é\x9f')).toBe('€“éŸ')
-})
 
 test.each([
   [['{"code":"SKERRY_PATH', '_RESERVED"'], true],

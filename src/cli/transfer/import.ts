@@ -7,11 +7,9 @@ import { YES_FLAG } from '../confirm.ts'
 import { count, writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
-import { isEncoding } from './import/encoding.ts'
 
 interface RecordFlags {
   readonly id?: string
-  readonly encoding?: string
   readonly sheet?: string
   readonly columns?: readonly string[]
   readonly number?: readonly string[]
@@ -28,16 +26,25 @@ interface RecordFlags {
 interface ImportFlags extends RemoteFlags, RecordFlags {
   readonly key?: readonly string[]
   readonly into?: string
+  readonly encoding?: string
   readonly skipDeleted?: true
   readonly revive?: true
   readonly yes?: true
 }
 
 const RECORD_FLAGS = {
-  ...{ id: '--id', encoding: '--encoding', sheet: '--sheet', columns: '--columns' },
-  ...{ number: '--number', decimal: '--decimal', allRows: '--all-rows', dryRun: '--dry-run' },
-  ...{ delimiter: '--delimiter', skipLines: '--skip-lines', boolean: '--boolean' },
-  ...{ update: '--update', stocktake: '--stocktake' },
+  id: '--id',
+  sheet: '--sheet',
+  columns: '--columns',
+  number: '--number',
+  boolean: '--boolean',
+  decimal: '--decimal',
+  delimiter: '--delimiter',
+  skipLines: '--skip-lines',
+  allRows: '--all-rows',
+  dryRun: '--dry-run',
+  update: '--update',
+  stocktake: '--stocktake',
 } as const satisfies Record<keyof RecordFlags, string>
 
 const DECIMAL_SEPARATORS = ['.', ',']
@@ -76,7 +83,11 @@ export function addImport(program: Command): void {
     .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 2,last', list)
     .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
-    .option('--encoding <name>', 'the character encoding, such as windows-1250', encodingNamed)
+    .option(
+      '--encoding <name>',
+      'of a file that is not UTF-8, such as windows-1252 or utf-16',
+      encodingNamed,
+    )
     .option('--dry-run', 'with --into: check the file and show what it would do, write nothing')
     .option(...YES_FLAG)
     .action(importFrom)
@@ -116,8 +127,13 @@ function delimiterNamed(text: string): string {
 }
 
 function encodingNamed(text: string): string {
-  if (isEncoding(text)) return text
-  throw new InvalidArgumentError('give one such as utf-8, windows-1250, windows-1252 or shift_jis.')
+  try {
+    return new TextDecoder(text).encoding
+  } catch {
+    throw new InvalidArgumentError(
+      'give one such as utf-16, windows-1250, windows-1252 or shift_jis.',
+    )
+  }
 }
 
 async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
@@ -130,7 +146,8 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   let [entries, changed, skipped, deleted, revived, leftOut] = [0, 0, 0, 0, 0, 0]
   let firstSkipped: string | undefined
   try {
-    for await (const merged of requests.merge(batchesOf(file, bookmark?.lines ?? 0), file)) {
+    const batches = batchesOf(file, bookmark?.lines ?? 0, flags.encoding)
+    for await (const merged of requests.merge(batches, file)) {
       entries += merged.entries
       changed += merged.changed
       deleted += merged.deleted ?? 0

@@ -1,34 +1,21 @@
-import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
-import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
-import { type Logger, silent } from '../log.ts'
+import { decodeText } from '../../runtime/decoding.ts'
+import type { Logger } from '../log.ts'
 import { modeOf } from '../../runtime/file-mode.ts'
 
 /** The error codes for a missing file. A secret mistakenly given as the file name causes one of them. */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**
- * Reads a file of secrets or tokens, in UTF-8, UTF-16 or Windows-1252.
- * @param logger gets a warning if the file is not Unicode, since accented names may be misread
- * @throws Error if the file is missing; the message omits the file name, which may be a secret passed by mistake
+ * Reads a file of secrets or tokens.
+ * @throws Error if the file is missing or not UTF-8; the message omits the file name, which may be a secret passed by
+ *   mistake
  */
-export function readSecretFile(file: string, logger: Logger = silent): string {
-  const bytes = bytesOf(file)
-  const text = decodedText(bytes)
-  if (encodingOf(bytes) === 'utf-8' && !isUtf8(bytes)) {
-    logger.warn({ file, encoding: WINDOWS_1252 }, 'this file is not UTF-8: save it as UTF-8')
-  }
-  return text
+export function readSecretFile(file: string): string {
+  return decodeText(readSecretBytes(file))
 }
 
-/** Decodes UTF-8, or the encodings of Windows editors: UTF-16 and Windows-1252. */
-export function decodedText(bytes: Buffer): string {
-  const encoding = encodingOf(bytes)
-  if (encoding === 'utf-8' && !isUtf8(bytes)) return fromLatin1(bytes.toString('latin1'))
-  return new TextDecoder(encoding).decode(bytes)
-}
-
-function bytesOf(file: string): Buffer {
+export function readSecretBytes(file: string): Buffer {
   try {
     return readFileSync(file)
   } catch (error) {

@@ -3,7 +3,7 @@ import type { Server } from 'node:https'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
-import { encodingOf } from '../../core/text.ts'
+import { decodeText } from '../../runtime/decoding.ts'
 import { trustedByNode } from '../../runtime/certificates.ts'
 import type { Logger } from '../log.ts'
 import { WatchedFiles } from './watch.ts'
@@ -95,5 +95,9 @@ function clientOptionsOf(own: SecureContextOptions): ConnectionOptions {
 /** Reads a PEM file and drops its byte order mark, which OpenSSL rejects. */
 async function pemOf(file: string): Promise<string> {
   const bytes = await readFile(file)
-  return new TextDecoder(encodingOf(bytes)).decode(bytes)
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    throw skerryErrorFrom(error, 'FILE_FAILED', file, messageOf(error))
+  }
 }

@@ -2,13 +2,13 @@ import { readFile } from 'node:fs/promises'
 import { ReadableStream } from 'node:stream/web'
 import { Decrypter, Encrypter } from 'age-encryption'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { decodedText } from '../access/secret-file.ts'
 import {
   type BackupEncryption,
   type ByteTransform,
   ENCRYPTED_FILE,
   RECORDS_FILE,
 } from './backup.ts'
+import { decodeText } from '../../runtime/decoding.ts'
 
 // Encrypts backups in the age format. The library's parsing errors may quote a secret key, so none is passed on.
 
@@ -54,11 +54,13 @@ export async function decryptionBy(
   if (identityFile === undefined) throw locked('no identity was given')
   if (/AGE-SECRET-KEY-(PQ-)?1/.test(identityFile))
     throw locked('--identity takes a file, not the key itself')
-  const content = await readFile(identityFile).catch((error: unknown) => {
-    throw skerryErrorFrom(error, 'FILE_FAILED', identityFile, messageOf(error))
-  })
+  const content = await readFile(identityFile)
+    .then(decodeText)
+    .catch((error: unknown) => {
+      throw skerryErrorFrom(error, 'FILE_FAILED', identityFile, messageOf(error))
+    })
   const decrypter = new Decrypter()
-  for (const [at, line] of decodedText(content).split('\n').entries()) {
+  for (const [at, line] of content.split('\n').entries()) {
     try {
       if (!/^\s*(#|$|AGE-PLUGIN-)/.test(line)) decrypter.addIdentity(line.trim())
     } catch {

@@ -6,9 +6,9 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { PRIVATE_FILE } from '../../core/mode.ts'
+import { decodeText } from '../../runtime/decoding.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 import { giveToOwner, makePrivateDirectory } from '../../store/sqlite/files.ts'
-import { decodedText } from '../access/secret-file.ts'
 import { parseSecretJson } from '../access/secret-json.ts'
 import { stateFileOf } from '../tokens/state-file.ts'
 import { type ByteTransform, STATE_FILE, TOKEN_FILE, type UserChecksums } from './backup.ts'
@@ -27,7 +27,7 @@ export interface UserFiles {
 export async function readUserFiles(tokenFile: string): Promise<UserFiles> {
   const { digestOf, parseTokenFile } = await import('../tokens/token-file.ts')
   const hashTokens = (bytes: Buffer) => {
-    const file = parseTokenFile(decodedText(bytes))
+    const file = parseTokenFile(decodeText(bytes))
     if (!file.tokens?.some(({ token }) => token !== undefined)) return bytes
     const tokens = file.tokens.map((one) => ({ ...one, token: undefined, sha256: digestOf(one) }))
     return Buffer.from(`${JSON.stringify({ ...file, tokens }, null, 2)}\n`)
@@ -42,7 +42,7 @@ export async function readUserFiles(tokenFile: string): Promise<UserFiles> {
 }
 
 function checkState(bytes: Buffer): Buffer {
-  parseSecretJson(decodedText(bytes))
+  parseSecretJson(decodeText(bytes))
   return bytes
 }
 

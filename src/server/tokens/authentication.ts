@@ -12,6 +12,7 @@ import {
   type Principal,
   VERBS,
 } from '../access/access.ts'
+import { decodeText } from '../../runtime/decoding.ts'
 import { SIGNATURE_SCHEME } from '../trust/signature.ts'
 import { keepStillListed } from './broken-file.ts'
 import { isSamePermission } from './conditional.ts'
@@ -19,7 +20,7 @@ import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { silent, warnOperator } from '../log.ts'
-import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
+import { readSecretBytes, shownName, warnIfWritable } from '../access/secret-file.ts'
 import { assertLimitsHold, listTeamWarnings } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
 import { idOf, type TokenFile, type UserRecord } from './schema.ts'
@@ -72,8 +73,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** What counts of the valid file, which is less once a broken one has replaced it. */
   #listedFile: TokenFile | undefined
   #isExcluded: (user: UserRecord) => boolean = () => false
-  /** The text of a token file that was refused, until it has taken effect. */
-  #brokenText: string | undefined
+  /** The content of a token file that was refused, until it has taken effect. */
+  #brokenBytes: Buffer | undefined
   #more: TokenSource | undefined
   #accounts: AccountSource | undefined
   #checkFile: ((file: TokenFile) => void) | undefined
@@ -288,18 +289,18 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   protected async load(): Promise<void> {
     const { tokenFile, jwt } = this.#options
     if (tokenFile !== undefined) {
-      let text: string | undefined
+      let bytes: Buffer | undefined
       try {
-        text = readSecretFile(tokenFile, this.logger)
-        const file = this.fileCache.parse(text)
+        bytes = readSecretBytes(tokenFile)
+        const file = this.fileCache.parse(decodeText(bytes))
         assertLimitsHold(file)
         this.#accounts?.check(file)
         this.#checkFile?.(file)
         this.#admitListed(file)
         this.#validFile = file
-        this.#brokenText = undefined
+        this.#brokenBytes = undefined
       } catch (error) {
-        this.#brokenText = text
+        this.#brokenBytes = bytes
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
@@ -327,9 +328,9 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   protected override onLastingFault(): void {
-    if (this.#brokenText === undefined) return
-    const listed = keepStillListed(this.#validFile!, this.#brokenText)
-    this.#brokenText = undefined
+    if (this.#brokenBytes === undefined) return
+    const listed = keepStillListed(this.#validFile!, this.#brokenBytes)
+    this.#brokenBytes = undefined
     if (listed === undefined) return
     this.#admitListed(listed)
     this.endWithdrawn()

@@ -10,6 +10,7 @@ import {
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { warningOnce } from '../../core/warning-once.ts'
+import { decodeText } from '../../runtime/decoding.ts'
 import type { Principal } from '../access/access.ts'
 import { type Logger, warnOperator } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'
@@ -23,7 +24,6 @@ import {
   type Permission,
   permissionsSchema,
 } from './permissions.ts'
-import { decodedText } from '../access/secret-file.ts'
 import type { Store } from '../../store/store.ts'
 import { ajv } from './ajv.ts'
 import { withReason } from '../../core/error-reasons.ts'
@@ -85,7 +85,7 @@ export class Jwt {
   async load(): Promise<void> {
     const { jwks } = this.#options
     if (!isKeyFile(jwks)) return
-    const keys = JSON.parse(decodedText(await readFile(jwks))) as JSONWebKeySet
+    const keys = JSON.parse(decodeText(await readFile(jwks))) as JSONWebKeySet
     this.#keys = createLocalJWKSet(keys)
     this.#cache.clear()
   }

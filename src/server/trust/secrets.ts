@@ -37,7 +37,7 @@ export class ClusterSecrets extends WatchedFiles {
   }
 
   protected async load(): Promise<void> {
-    this.#secrets = readSecrets(readSecretFile(this.#file, this.logger))
+    this.#secrets = readSecrets(readSecretFile(this.#file))
     warnIfWritable(this.#file, this.logger)
   }
 }

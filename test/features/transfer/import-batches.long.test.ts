@@ -9,11 +9,11 @@ import { type Batch, batchesOf } from '../../../src/cli/transfer/import/batches.
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { scratchDir } from '../../cli/command.ts'
 
-async function cut(content: string | Buffer, done = 0): Promise<Batch[]> {
+async function cut(content: string | Buffer, done = 0, encoding?: string): Promise<Batch[]> {
   const file = join(scratchDir(), 'entries')
   writeFileSync(file, content)
   const batches: Batch[] = []
-  for await (const batch of batchesOf(file, done)) batches.push(batch)
+  for await (const batch of batchesOf(file, done, encoding)) batches.push(batch)
   return batches
 }
 
@@ -63,19 +63,21 @@ test('a line above the size limit of a request is sent in a request of its own',
   ])
 })
 
-test('entries are read in any encoding of Unicode, one a line or in an array', async () => {
+test('entries are read in the encoding that is named, one a line or in an array', async () => {
   const entries = ['{"t":"Zürich"}', '{"t":"\\n"}']
   const spread = `[\r\n${entries.join(',\r\n').replace('{', '{\r\n')}\r\n]`
   for (const text of [entries.join('\n'), entries.join('\r\n'), spread]) {
-    for (const encoding of ['utf8', 'utf16le'] as const) {
-      const read = linesIn(await cut(Buffer.from(`\ufeff${text}`, encoding)))
+    for (const encoding of ['utf8', 'utf-16le'] as const) {
+      const read = linesIn(await cut(Buffer.from(`\ufeff${text}`, encoding), 0, encoding))
       expect(read.map((line) => JSON.parse(line) as unknown)).toEqual([
         { t: 'Zürich' },
         { t: '\n' },
       ])
     }
   }
-  await expect(cut(Buffer.from('{"n":1}\n{"t":"Zürich"}', 'latin1'))).rejects.toThrow(/line 2 /)
+  await expect(cut(Buffer.from('{"n":1}\n{"t":"Zürich"}', 'latin1'))).rejects.toThrow(
+    /not UTF-8 text.*--encoding/,
+  )
 })
 
 test('an array that was cut off is refused with the file and the line', async () => {

@@ -61,7 +61,7 @@ test('a table of a spreadsheet is imported with text as text, whatever stands be
     })
   }
   const excel = Buffer.from('\ufeffsep=;\r\nid;city\r\n1;Zürich\r\n', 'utf16le')
-  await imported('b.csv', excel, '--into', 'excel/*')
+  await imported('b.csv', excel, '--into', 'excel/*', '--encoding', 'utf-16')
   expect(await held('excel/*')).toEqual({ 'excel/1': '{"id":"1","city":"Zürich"}' })
 })
 

@@ -189,9 +189,10 @@ describe('an import', () => {
   })
 
   test('of records reads a file up to its limit, counted when unpacked', async () => {
-    const file = fileOf('a.gz', gzipSync('x'.repeat(100)))
-    expect(await allBytes(file, 100)).toHaveLength(100)
-    await expect(allBytes(file, 99)).rejects.toThrow('over 99 bytes')
+    const mebibyte = gzipSync(Buffer.alloc(2 ** 20, 'x'))
+    expect(await allBytes(fileOf('a.gz', mebibyte))).toHaveLength(2 ** 20)
+    const large = fileOf('b.gz', Buffer.concat(Array.from({ length: 257 }, () => mebibyte)))
+    await expect(allBytes(large)).rejects.toThrow('over 256 MiB')
   })
 })
 

@@ -100,22 +100,19 @@ test('an id has no blanks or invisible marks at its ends, and text for Excel is 
   )
 })
 
-test('a table in a code page is read, and the page is named', async () => {
+test('a table in a code page needs --encoding', async () => {
   const western = Buffer.from('id;city\r\n1;Z\xfcrich \x80\r\n', 'latin1')
-  const guessed = await read('a.csv', western)
-  expect(guessed.records).toEqual({ 1: '{"id":"1","city":"Zürich €"}' })
-  expect(guessed.said).toMatch(/read as windows-1252; --encoding selects another encoding/)
+  const refused = await read('a.csv', western)
+  expect(refused).toEqual({
+    records: {},
+    said: expect.stringMatching(/not UTF-8 text.*--encoding/),
+  })
+  expect((await read('a.csv', western, '--encoding', 'cp1252')).records).toEqual({
+    1: '{"id":"1","city":"Zürich €"}',
+  })
   const central = Buffer.from('id;city\n1;\xa3\xf3d\x9f\n', 'latin1')
   const named = await read('a.csv', central, '--encoding', 'windows-1250')
   expect(named.records).toEqual({ 1: '{"id":"1","city":"Łódź"}' })
-  expect(named.said).not.toMatch(/encoding/)
-  const text = 'id;city\n1;Zürich\n'
-  for (const bytes of [text, Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()]) {
-    const { records, said } = await read('a.csv', bytes)
-    expect(records).toEqual({ 1: '{"id":"1","city":"Zürich"}' })
-    expect(said).not.toMatch(/encoding/)
-  }
-  expect((await read('a.csv', western, '--encoding', 'utf-8')).said).toMatch(/not valid utf-8 text/)
   expect((await read('a.csv', western, '--encoding', 'klingon')).said).toMatch(/windows-1250/)
 })
 

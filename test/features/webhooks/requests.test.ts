@@ -18,11 +18,7 @@ test('each secret of the file signs, and changed files apply to the next request
     new Webhook(key).verify(requests.at(-1)!.body, requests.at(-1)!.headers)
   await send(MESSAGE, signal)
   expect(() => verify(next)).toThrow('signature')
-  writeFileSync(
-    hook.secretFile,
-    `\ufeff# As Notepad saves it\r\n${next} \r\n\r\n${secret}\r\n`,
-    'utf16le',
-  )
+  writeFileSync(hook.secretFile, `\ufeff# As Notepad saves it\r\n${next} \r\n\r\n${secret}\r\n`)
   writeFileSync(headersFile, 'X-Key: a: b\n')
   await send(MESSAGE, signal)
   expect([verify(secret), verify(next)]).toEqual([{ name: '緑茶' }, { name: '緑茶' }])

@@ -39,10 +39,17 @@ test.each([
   ['a token turned into its hash', lines({ sha256: hash('sha256', plain.token) }), 'plain'],
   ['escapes', lines(plain, ada).replaceAll('/', '\\/').replaceAll('+', '\\u002B'), 'plain ada'],
   ['a missing quote', lines(plain, ada).replace('"plain"', '"plain'), 'plain ada'],
+  ['UTF-16', Buffer.from(`\ufeff${lines({ name: '一' }, plain, eve)}`, 'utf16le'), 'plain eve'],
+  ['a code page', Buffer.from(lines({ name: 'Zoë' }, hashed), 'latin1'), 'hashed'],
+  ['zeros at its end', `${lines(plain)}\0\0\0\0`, 'plain hashed ada eve anonymous'],
   ['no text', ' \n', 'plain hashed ada eve anonymous'],
   ['zeros after a crash', '\0\0\0', 'plain hashed ada eve anonymous'],
 ])('a broken file with %s keeps those whom it lists', (_, text, kept) => {
-  const { tokens = [], people = [], anonymous } = keepStillListed(VALID, text) ?? VALID
+  const {
+    tokens = [],
+    people = [],
+    anonymous,
+  } = keepStillListed(VALID, typeof text === 'string' ? Buffer.from(text) : text) ?? VALID
   const names = [...tokens, ...people].map(({ name }) => name)
   expect([...names, ...(anonymous ? ['anonymous'] : [])].join(' ')).toBe(kept)
 })
@@ -74,6 +81,14 @@ test('a token and a user whose lines are gone lose their access despite a typo, 
   await expect.poll(() => office.status().accessErrors).toEqual([])
   expect(await admitted(office, ['ada', 'eve'])).toEqual(['ada', 'eve'])
   expect(await statusWith(office, tokenOf('agency'))).toBe(200)
+})
+
+test('a token that is removed by an editor that saves UTF-16 loses its access', async () => {
+  const { office, path } = await officeWith({ tokens: [token('till'), token('agency')] })
+  writeFileSync(path, `\ufeff${JSON.stringify({ tokens: [token('till')] })}`, 'utf16le')
+  await expect.poll(() => statusWith(office, tokenOf('agency'))).toBe(401)
+  expect(await statusWith(office, tokenOf('till'))).toBe(200)
+  expect(JSON.stringify(office.status().accessErrors)).toContain('save it as UTF-8')
 })
 
 test('a file counts as broken at its second equal read, and never while it is missing', async () => {

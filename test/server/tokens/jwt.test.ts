@@ -62,15 +62,14 @@ async function get(url: string, token: string): Promise<Response> {
   return fetch(`${url}/users/*`, { headers: { authorization: `Bearer ${token}` } })
 }
 
-test.each(['utf8', 'utf16le'] as const)(
-  'a key file with a byte order mark is read, as Windows saves it: %s',
-  async (encoding) => {
-    const path = await keyFile()
-    await writeFile(path, Buffer.from(`\ufeff${keySet}`, encoding))
-    const { url } = await runningNode({ jwt: jwt(path) }, new ManualEnv())
-    expect((await get(url, await signed(claims))).status).toBe(200)
-  },
-)
+test('a key file may have a byte order mark, and must be UTF-8', async () => {
+  const path = await keyFile()
+  await writeFile(path, `\ufeff${keySet}`, 'utf16le')
+  await expect(runningNode({ jwt: jwt(path) })).rejects.toThrow(/jwks.*save it as UTF-8/)
+  await writeFile(path, `\ufeff${keySet}`)
+  const { url } = await runningNode({ jwt: jwt(path) }, new ManualEnv())
+  expect((await get(url, await signed(claims))).status).toBe(200)
+})
 
 test('a token signed by the issuer has the permissions that its claim holds, and no others', async () => {
   const { url } = await runningNode({ jwt: jwt(await keyFile()) }, new ManualEnv())

@@ -5,7 +5,6 @@ import { WebSocket } from 'ws'
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { createServer } from '../../../src/index.ts'
-import { readSecretFile } from '../../../src/server/access/secret-file.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
 import { read } from '../../repo/sources.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
@@ -123,7 +122,7 @@ describe('permissions are the same over REST and sockets', async () => {
 test('nodes link with the token of a peer, as Windows saves it, and not without it', async () => {
   const leader = await runningNode({ id: 'leader', tokenFile: await tokenFile() })
   const peerTokenFile = `${await directory()}/token`
-  await writeFile(peerTokenFile, Buffer.from(`\ufeff${tokens.admin}\r\n`, 'utf16le'))
+  await writeFile(peerTokenFile, `\ufeff${tokens.admin}\r\n`)
   const stranger = await runningNode({ id: 'stranger', leader: leader.url })
   const node = await runningNode({ id: 'node', leader: leader.url, peerTokenFile })
   await leader.state.text.set('a', '1')
@@ -182,49 +181,24 @@ test('a caller without a token has the anonymous permissions, and is asked for a
   expect(preflight.status).toBe(405)
 })
 
-test.each(['utf8', 'utf16le'] as const)(
-  'a token file with a byte order mark is read, as Windows saves it: %s',
+test('a token file with a byte order mark is read, as Windows saves it', async () => {
+  const path = await tokenFile()
+  await writeFile(path, `\ufeff${JSON.stringify(file)}`)
+  const { url } = await runningNode({ tokenFile: path })
+  const { status } = await fetch(`${url}/public/*`, { headers: bearer(tokens.guest) })
+  expect(status).toBe(200)
+})
+
+test.each(['latin1', 'utf16le'] as const)(
+  'files of tokens and secrets in %s are refused',
   async (encoding) => {
     const path = await tokenFile()
-    await writeFile(path, Buffer.from(`\ufeff${JSON.stringify(file)}`, encoding))
-    const { url } = await runningNode({ tokenFile: path })
-    const { status } = await fetch(`${url}/public/*`, { headers: bearer(tokens.guest) })
-    expect(status).toBe(200)
+    const anonymous = [{ verbs: ['read'], paths: ['Zürich/*'] }]
+    await writeFile(path, JSON.stringify({ tokens: [], anonymous }), encoding)
+    await expect(runningNode({ tokenFile: path })).rejects.toThrow(/tokenFile.*save it as UTF-8/)
+    await expect(runningNode({ secretFile: path })).rejects.toThrow(/secretFile.*save it as UTF-8/)
   },
 )
-
-test('files of tokens and secrets in a code page are read, and the log names it', async () => {
-  const said: unknown[] = []
-  const note = (fields: unknown): void => void said.push(fields)
-  const logger = { info: note, warn: note, error: note }
-  const [path, secretFile] = [await tokenFile(), await tokenFile()]
-  const anonymous = [{ verbs: ['read'], paths: ['Zürich/*'] }]
-  const content = JSON.stringify({ tokens: [], anonymous })
-  await writeFile(path, Buffer.from(content, 'latin1'))
-  await writeFile(secretFile, Buffer.from(`ü${'0123456789abcdef'.repeat(2)}\r\n`, 'latin1'))
-  const { url } = await runningNode({ tokenFile: path, secretFile, logger })
-  expect((await fetch(`${url}/Zürich/*`)).status).toBe(200)
-  for (const file of [path, secretFile]) {
-    expect(said).toContainEqual({ file, encoding: 'windows-1252' })
-  }
-})
-
-test('a secret that Windows saved in UTF-16 is read correctly', async () => {
-  const secret = '0123456789abcdef'.repeat(2)
-  const files = await Promise.all(
-    [
-      `${secret}\n`,
-      Buffer.from(`\ufeff${secret}\r\n`, 'utf16le'),
-      Buffer.from(secret, 'utf16le'),
-    ].map(async (content) => {
-      const path = await tokenFile()
-      await writeFile(path, content)
-      return readSecrets(readSecretFile(path))
-    }),
-  )
-  expect(files[1]).toEqual(files[0])
-  expect(files[2]).toEqual(files[0])
-})
 
 test('a changed token file takes effect at once, and a broken one keeps the tokens that it lists', async () => {
   const path = await tokenFile()

@@ -1,10 +1,10 @@
 import { skerryError } from '../../../core/errors.ts'
 import { jsonElements } from '../../../core/json.ts'
 import { MAX_LINE } from '../../answer.ts'
-import { NEWLINE } from '../../text.ts'
+import { inputTooLarge, MAX_INPUT, NEWLINE } from '../../text.ts'
 import { assertWhole } from './json.ts'
 import { assertNoSqlEntries } from './printouts.ts'
-import { bytesOf } from './source.ts'
+import { streamFile } from './source.ts'
 
 export interface Batch {
   readonly body: Uint8Array
@@ -19,9 +19,13 @@ const BATCH_BYTES = 1024 * 1024
 
 const OBJECT = 0x7b
 
-export async function* batchesOf(file: string, done: number): AsyncGenerator<Batch> {
+export async function* batchesOf(
+  file: string,
+  done: number,
+  encoding?: string,
+): AsyncGenerator<Batch> {
   const batcher = new Batcher(done)
-  for await (const lines of entryLines(file)) yield* batcher.cut(lines)
+  for await (const lines of entryLines(file, encoding)) yield* batcher.cut(lines)
   yield* batcher.end()
 }
 
@@ -67,16 +71,16 @@ class Batcher {
 
   #take(lines: Uint8Array): void {
     if (lines.length === 0) return
-    this.#parts.push(Uint8Array.from(lines))
+    this.#parts.push(lines)
     this.#bytes += lines.length
   }
 }
 
 /** Reads a file of entries: NDJSON as `export` writes it, or an array as `list --json` prints it. */
-async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
-  let array: string[] | undefined
+async function* entryLines(file: string, encoding?: string): AsyncGenerator<Uint8Array> {
+  let array: string | undefined
   let isFirst = true
-  for await (const lines of wholeLines(file)) {
+  for await (const lines of wholeLines(file, encoding)) {
     if (isFirst) {
       const first = textIn(lines).trimStart()[0]
       if (first === undefined) {
@@ -84,7 +88,7 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
         yield lines
         continue
       }
-      if (first === '[') array = []
+      if (first === '[') array = ''
       else if (first !== '{') {
         const why =
           "it is not an entry from skerry export; for a table or records of your own add --into, such as 'users/*'"
@@ -93,11 +97,12 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
       isFirst = false
     }
     if (array === undefined) yield lines
-    else array.push(textIn(lines))
+    else array += textIn(lines)
+    if (array !== undefined && array.length > MAX_INPUT) throw inputTooLarge(file)
   }
   // JSON allows line breaks between tokens, but a request has one entry a line.
   if (array !== undefined) {
-    const entries = elementsOf(array.join(''), file).map((entry) => entry.replace(/[\r\n]/g, ' '))
+    const entries = elementsOf(array, file).map((entry) => entry.replace(/[\r\n]/g, ' '))
     assertNoSqlEntries(entries, file)
     yield Buffer.from(entries.join('\n'))
   }
@@ -116,10 +121,10 @@ function elementsOf(text: string, file: string): string[] {
   }
 }
 
-async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
+async function* wholeLines(file: string, encoding?: string): AsyncGenerator<Uint8Array> {
   let rest: Uint8Array[] = []
   let length = 0
-  for await (const piece of bytesOf(file)) {
+  for await (const piece of streamFile(file, encoding)) {
     const end = piece.lastIndexOf(NEWLINE) + 1
     if (end > 0) {
       const lines = piece.subarray(0, end)
@@ -127,8 +132,7 @@ async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
       rest = []
       length = 0
     }
-    // Copy, since the next chunk may reuse the buffer.
-    if (end < piece.length) rest.push(Uint8Array.from(piece.subarray(end)))
+    if (end < piece.length) rest.push(piece.subarray(end))
     length += piece.length - end
     if (length > MAX_LINE) throw skerryError('FILE_FAILED', file, 'one of its lines is too long')
   }

@@ -1,10 +1,10 @@
 import { skerryError } from '../../../core/errors.ts'
-import { type Decoded, decodedFile } from './encoding.ts'
 import { csvLines } from './csv.ts'
 import { unguarded } from '../../../core/csv/csv-cell.ts'
 import { isExport } from './layout.ts'
 import { assertNoPrintout } from './printouts.ts'
 import { lineFault, type Row, type TableLine } from './row.ts'
+import { decodeFile } from './source.ts'
 import { type TableOptions, tableRows } from './table.ts'
 
 export interface ReadOptions extends Omit<TableOptions, 'favoursPoint'> {
@@ -42,12 +42,7 @@ export async function contentsOf(
     const lines = await sheetLines(bytes, file, reading.sheet)
     return tableRows(isExport(lines[0]!) ? withoutGuards(lines, reading) : lines, file, reading)
   }
-  const { text, page } = textIn(bytes, file, reading.encoding)
-  if (page !== undefined) {
-    reading.note(
-      `the file is not UTF-8 and was read as ${page}; --encoding selects another encoding`,
-    )
-  }
+  const text = decodeFile(bytes, file, reading.encoding)
   if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
   if (isJson(text, file)) {
     assertFlagsFit(reading, 'a text file')
@@ -83,17 +78,6 @@ function isJson(text: string, file: string): boolean {
   if (/^(\[\s*)?\{"[^"]*":/.test(text)) return true
   if (/\.(csv|tsv)(\.gz)?$/i.test(file)) return false
   return /\.(json|ndjson|jsonl)(\.gz)?$/i.test(file) || /^\s*[[{]/.test(text)
-}
-
-function textIn(bytes: Buffer, file: string, encoding: string | undefined): Decoded {
-  let decoded: Decoded
-  try {
-    decoded = decodedFile(bytes, encoding)
-  } catch (error) {
-    throw lineFault(file, 1, (error as Error).message)
-  }
-  if (!decoded.text.includes('\0')) return decoded
-  throw lineFault(file, 1, 'it is not a text file; save it as CSV, JSON or .xlsx')
 }
 
 /**

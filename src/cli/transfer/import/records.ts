@@ -23,9 +23,6 @@ import { allBytes } from './source.ts'
 import { namesIn } from './names.ts'
 import { Refusal, Validator } from './validation.ts'
 
-/** Size limit of the unpacked file, which is validated in memory before anything is written. */
-const MAX_BYTES = 256 * 1024 * 1024
-
 /** Limit on the records in one request of an import. */
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
@@ -55,7 +52,7 @@ export async function importRecords(
   assertWritable(into)
   const notes: string[] = []
   const note = (text: string): number => notes.push(`${text}\n`)
-  const bytes = await allBytes(file, MAX_BYTES)
+  const bytes = await allBytes(file)
   const records = await pathRecords(bytes, file, { ...options, note })
   writeErr(notes.join(''))
   if (options.update && records.length > 0 && records.every(isFresh)) {

@@ -2,43 +2,59 @@ import { open } from 'node:fs/promises'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { skerryError } from '../../../core/errors.ts'
+import { decodeStream, decodeText, EncodingError } from '../../../runtime/decoding.ts'
 import { fileFailure } from '../../file.ts'
-import { utf8Of } from '../../text.ts'
+import { inputTooLarge, MAX_INPUT } from '../../text.ts'
 
 /** Bytes read from a file at a time. Large reads are faster, since each one is handed to a worker thread. */
 const READ_BYTES = 1024 * 1024
 
+const ENCODING_ADVICE =
+  "or pass --encoding, such as windows-1252 for Excel's Western CSV, or utf-16 for its Unicode text and PowerShell's >"
+
 /**
  * Reads a whole file, or stdin for `-`, and unpacks gzip.
- * @throws SKERRY_FILE_FAILED if it has more than `most` bytes
+ * @throws SKERRY_FILE_FAILED, also if it is too large
  */
-export async function allBytes(file: string, most: number): Promise<Buffer> {
+export async function allBytes(file: string): Promise<Buffer> {
   const pieces: Uint8Array[] = []
   let length = 0
-  for await (const piece of readable(file, copied)) {
-    pieces.push(piece)
-    length += piece.length
-    if (length > most) {
-      throw skerryError('FILE_FAILED', file, `it has over ${most} bytes; split it`)
+  try {
+    for await (const piece of copied(piecesOf(file))) {
+      pieces.push(piece)
+      length += piece.length
+      if (length > MAX_INPUT) throw inputTooLarge(file)
     }
+  } catch (error) {
+    throw readFailure(file, error)
   }
   return Buffer.concat(pieces)
 }
 
-/** Streams a file as UTF-8. Chunks share a buffer, so use or copy each before asking for the next. */
-export function bytesOf(file: string): AsyncGenerator<Uint8Array> {
-  return readable(file, utf8Of)
+/** @throws SKERRY_FILE_FAILED if the bytes are not text in that encoding */
+export function decodeFile(bytes: Buffer, file: string, encoding: string | undefined): string {
+  try {
+    return decodeText(bytes, encoding)
+  } catch (error) {
+    throw readFailure(file, error)
+  }
 }
 
-async function* readable<T>(
+/** Streams the text of a file, as UTF-8. */
+export async function* streamFile(
   file: string,
-  read: (pieces: AsyncIterable<Uint8Array>) => AsyncGenerator<T>,
-): AsyncGenerator<T> {
+  encoding: string | undefined,
+): AsyncGenerator<Uint8Array> {
   try {
-    yield* read(piecesOf(file))
+    for await (const text of decodeStream(piecesOf(file), encoding)) yield Buffer.from(text)
   } catch (error) {
-    throw fileFailure(file, error)
+    throw readFailure(file, error)
   }
+}
+
+function readFailure(file: string, error: unknown): Error {
+  if (!(error instanceof EncodingError)) return fileFailure(file, error)
+  return skerryError('FILE_FAILED', file, `${error.message}, ${ENCODING_ADVICE}`)
 }
 
 async function* piecesOf(file: string): AsyncGenerator<Uint8Array> {

@@ -2,7 +2,7 @@ import { constants } from 'node:buffer'
 import { posix } from 'node:path'
 import { type Entry, Uint8ArrayReader, ZipReader } from '@zip.js/zip.js'
 import { Parser } from 'htmlparser2'
-import { decodedFile } from '../encoding.ts'
+import { decodeText } from '../../../../runtime/decoding.ts'
 
 /** An XML element at its end. Names have no namespace prefix, which each writer chooses freely. */
 export interface Element {
@@ -72,7 +72,7 @@ export class Archive {
     const entry = this.#entries.get(keyOf(part))
     if (entry === undefined || entry.directory) throw new Error(`${part} is missing`)
     if (entry.uncompressedSize > constants.MAX_STRING_LENGTH) throw new Error('it is too large')
-    return decodedFile(Buffer.from(await entry.arrayBuffer())).text.replaceAll('\r\n', '\n')
+    return decodeText(new Uint8Array(await entry.arrayBuffer())).replaceAll('\r\n', '\n')
   }
 }
 

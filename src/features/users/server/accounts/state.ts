@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
+import { decodeText } from '../../../../runtime/decoding.ts'
 import { fileSignature } from '../../../../server/access/watch.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { parseSecretJson } from '../../../../server/access/secret-json.ts'
@@ -41,7 +42,7 @@ export async function readState(tokenFile: string): Promise<AccountState> {
   const file = stateFileOf(tokenFile)
   if (!existsSync(file)) return { usedIds: [] }
   try {
-    const state = parseSecretJson(await readFile(file, 'utf8'))
+    const state = parseSecretJson(decodeText(await readFile(file)))
     if (isState(state)) return state
     throw new Error('it is not the state of a token file')
   } catch (error) {
