@@ -16,6 +16,8 @@ interface RecordFlags {
   readonly boolean?: readonly string[]
   readonly decimal?: string
   readonly delimiter?: string
+  readonly headerLine?: number
+  readonly headings?: readonly string[]
   readonly skipLines?: readonly string[]
   readonly allRows?: true
   readonly dryRun?: true
@@ -40,6 +42,8 @@ const RECORD_FLAGS = {
   boolean: '--boolean',
   decimal: '--decimal',
   delimiter: '--delimiter',
+  headerLine: '--header-line',
+  headings: '--headings',
   skipLines: '--skip-lines',
   allRows: '--all-rows',
   dryRun: '--dry-run',
@@ -80,7 +84,17 @@ export function addImport(program: Command): void {
     .option('--boolean <names>', 'of a table: parse these fields as booleans', list)
     .addOption(new Option('--decimal <sign>', 'the decimal separator').choices(DECIMAL_SEPARATORS))
     .option('--all-rows', 'of a table: also take rows that look like units or totals')
-    .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 2,last', list)
+    .option(
+      '--header-line <line>',
+      'of a table: the line of its header, if that is ambiguous',
+      lineNumber,
+    )
+    .option(
+      '--headings <names>',
+      'name the columns of a table without a header; with --header-line, rename them',
+      list,
+    )
+    .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 1-5,7,last', list)
     .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
     .option(
@@ -118,6 +132,11 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
 
 function list(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(',').map((name) => name.trim())]
+}
+
+function lineNumber(text: string): number {
+  if (/^[1-9]\d*$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('give the number of a line, counted from 1.')
 }
 
 function delimiterNamed(text: string): string {

@@ -112,8 +112,9 @@ export const commandErrors = {
   },
   FILE_INVALID: {
     status: 400,
-    message: (file: string, line: number, why: string) =>
-      `line ${line} of '${file}' can't be imported: ${excerpt(why)}; nothing was written`,
+    message: (file: string, line: number, why: string, firstLines?: string) =>
+      `line ${line} of '${file}' can't be imported: ${why}; nothing was written` +
+      (firstLines === undefined ? '' : `. The file begins:\n${firstLines}`),
   },
   DIR_NOT_EMPTY: {
     status: 409,

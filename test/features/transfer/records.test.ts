@@ -26,7 +26,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', 'tags\na|b\nc|d', {}, /for a title say --skip-lines 1; .* --delimiter/],
   ['a.csv', 'tags\na|b\nc|d', { delimiter: ',' }, '2 a/* {"tags":"a|b"}; 3 a/* {"tags":"c|d"}'],
   ['a.csv', 'tags\na|b\nc|d', { skipLines: ['1'] }, '3 a/* {"a":"c","b":"d"}'],
-  ['a.csv', 'a\n1', { skipLines: ['3'] }, /'--skip-lines'/],
+  ['a.csv', 'a\n1', { skipLines: ['x'] }, /'--skip-lines'/],
   ['a.csv', 'a\n1', { sheet: 'A' }, /'--sheet'.*applies only to a workbook/],
   ['a.csv', 'a,b;c\n1,2;3', { delimiter: ',' }, '2 a/* {"a":"1","b;c":"2;3"}'],
   ['a.csv', 'a, b,c\n1, 2,3', {}, '2 a/* {"a":"1","b":" 2","c":"3"}'],
@@ -36,7 +36,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', '[a]\n1', {}, '2 a/* {"[a]":"1"}'],
   ['a.csv', 'a\n\x80', { encoding: 'Windows-1252' }, '2 a/* {"a":"€"}'],
   ['a.csv', 'sku\nA,x\nB,y', { id: 'sku' }, /^line 2 .*has no name in the header, which is line 1/],
-  ['a.csv', 'a,2026\nx,1', {}, '2 a/* {"a":"x","2026":"1"}'],
+  ['a.csv', 'id,2026\nx,1', {}, '2 a/x {"id":"x","2026":"1"}'],
   // Lines that only look like units or totals.
   ['a.csv', 'a,b\nkg,m', {}, '2 a/* {"a":"kg","b":"m"}'],
   ['a.csv', 'a\nkg\nm', {}, '2 a/* {"a":"kg"}; 3 a/* {"a":"m"}'],
@@ -44,6 +44,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', 'a,b\nTotal,1', {}, /^2 /],
   ['a.csv', 'a,b\nx,1\nTotal,Recall', {}, /; 3 /],
   // Columns and numbers.
+  ['a.csv', `n\n${'x'.repeat(200)}`, { number: ['n'] }, /'x{120}…' in 'n' is not a number/],
   ['a.csv', 'n,N\n1,2', { columns: ['N'] }, '2 a/* {"N":"2"}'],
   ['a.csv', 'ab,AB\n1,2', { columns: ['Ab'] }, /'--columns'.*the header has ab, AB/],
   ['a.csv', 'a,,b\n1,,2', { columns: [''] }, /'--columns'/],

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { addImport } from '../../../src/cli/transfer/import.ts'
 import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
 
 // Tables as spreadsheets and users save them. A dry run shows what would be imported.
 
@@ -105,7 +106,7 @@ test('a table in a code page needs --encoding', async () => {
   const refused = await read('a.csv', western)
   expect(refused).toEqual({
     records: {},
-    said: expect.stringMatching(/not UTF-8 text.*--encoding/),
+    said: expect.stringMatching(/not UTF-8 text.*--encoding/) as string,
   })
   expect((await read('a.csv', western, '--encoding', 'cp1252')).records).toEqual({
     1: '{"id":"1","city":"Zürich €"}',
@@ -184,4 +185,30 @@ test('a workbook of Excel is read like the table that it shows', async () => {
   expect((await read('a.xlsx', workbook.subarray(0, 900))).said).toMatch(/save it as CSV/)
   const old = Buffer.from('d0cf11e0a1b11ae1', 'hex')
   expect((await read('a.xls', old)).said).toMatch(/save it as .xlsx or CSV/)
+})
+
+test('flags name the header, the headings and a range of lines', async () => {
+  const text = 'a;b\nc;d\n\n1;Ada\n2;Bob\n'
+  const named = await read('a.csv', text, '--skip-lines=1-3,last', '--headings=id,name')
+  expect(named.records).toEqual({ 1: '{"id":"1","name":"Ada"}' })
+  expect(named.said).toContain("line 1 and 1 more are left out: 'a | b'")
+  const renamed = await read('a.csv', text, '--header-line=4', '--headings=id,name')
+  expect(renamed.records).toEqual({ 2: '{"id":"2","name":"Bob"}' })
+  expect((await read('a.csv', text, '--header-line=x')).said).toContain('the number of a line')
+})
+
+test('an export stops at bytes that are not UTF-8, and resumes with --encoding', async () => {
+  const file = join(scratchDir(), 'all.ndjson')
+  const entry = (index: number, data: string) =>
+    `{"path":"resumed/${index}","created":1,"updated":0,"data":"${data}"}\n`
+  const sound = Array.from({ length: 6 }, (_, index) => entry(index, 'x'.repeat(600_000)))
+  writeFileSync(file, sound.join('') + entry(6, 'Z\xfcrich \x80'), 'latin1')
+  const stopped = await run(['import', file, '--url', node.url])
+  expect(stopped.code).toBe(1)
+  expect(stopped.stderr).toMatch(/not UTF-8 text.*--encoding/)
+  expect(await node.state.get('resumed/6')).toBeNull()
+  const resumed = await run(['import', file, '--url', node.url, '--encoding=cp1252'])
+  expect(resumed.stderr).toMatch(/^[1-6] entr\w+ imported/)
+  expect(await node.state.list('resumed/*')).toHaveLength(7)
+  expect((await node.state.get('resumed/6'))?.data).toBe('Zürich €')
 })

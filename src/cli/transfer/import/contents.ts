@@ -21,6 +21,8 @@ const FLAGS = [
   ['boolean', '--boolean', 'a table'],
   ['decimal', '--decimal', 'a table'],
   ['allRows', '--all-rows', 'a table'],
+  ['headerLine', '--header-line', 'a table'],
+  ['headings', '--headings', 'a table'],
   ['skipLines', '--skip-lines', 'a table'],
   ['delimiter', '--delimiter', 'CSV'],
   ['sheet', '--sheet', 'a workbook'],

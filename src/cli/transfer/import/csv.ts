@@ -1,5 +1,6 @@
 import { CsvError, type Options, parse } from 'csv-parse/sync'
 import { inQuotes } from '../../../core/csv/csv-cell.ts'
+import { excerpt } from '../../../core/errors/excerpt.ts'
 import { type TableLine, lineFault } from './row.ts'
 
 const DELIMITERS = [',', ';', '\t', '|']
@@ -70,7 +71,7 @@ export function csvLines(text: string, file: string, named: string | undefined):
     })
   } catch (error) {
     if (!(error instanceof CsvError)) throw error
-    throw lineFault(file, ended + 1, error.message)
+    throw lineFault(file, ended + 1, excerpt(error.message))
   }
   return { lines, delimiter }
 }
@@ -107,12 +108,15 @@ function delimiterOf(text: string, file: string): string {
   throw lineFault(file, 1, `its delimiter is ambiguous; pass ${flags.join(' or ')}`)
 }
 
-/** True if a CSV text pads its delimiters with a space, as in `a, b`. Checks the first line with a delimiter. */
+/** True if a CSV text pads its delimiters with a space, as in `a, b`. Checks the first of its widest lines, since a title may differ. */
 function isSpaced(text: string, delimiter: string): boolean {
   const lines = text
     .slice(0, SAMPLE_CHARACTERS)
     .replace(/"[^"]*"/g, '')
-    .split(/[\r\n]+/)
-  const [, ...others] = lines.find((line) => line.includes(delimiter))?.split(delimiter) ?? []
+    .split(/[\r\n]+/, SAMPLE_LINES)
+    .map((line) => line.split(delimiter))
+  const [, ...others] = lines.reduce((widest, each) =>
+    each.length > widest.length ? each : widest,
+  )
   return others.length > 0 && others.every((name) => name.startsWith(' '))
 }

@@ -1,4 +1,5 @@
 import { messageOf } from '../../../core/errors.ts'
+import { excerpt } from '../../../core/errors/excerpt.ts'
 import { elementsIn, jsonKind, fieldsIn } from '../../../core/json.ts'
 import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
 import { exportedFrom, lastWriteOf, lineFault, type Row } from './row.ts'
@@ -32,13 +33,14 @@ export function jsonRows(text: string, file: string, idField?: string): Row[] {
   }
   if (jsonKind(text) !== 'object') throw lineFault(file, 1, 'an array or object is expected')
   const fields = fieldsIn(text)
+  if (fields.size === 0) throw lineFault(file, 1, 'it has no record; an empty list is []')
   const id = idField && fields.get(idField)
   const hasId = id && (jsonKind(id) !== 'object' || mongoId(id) !== undefined)
   if (hasId || isEntry(fields)) return [rowOf(text, 1)]
   return fieldRows(text).map((row) => {
     if (jsonKind(row.data) === 'object') return row
     const advice = "put a single record into [ ]; with --into '*' fields may be collections"
-    throw lineFault(file, row.line, `'${row.key}' is not a record; ${advice}`)
+    throw lineFault(file, row.line, `'${excerpt(row.key!)}' is not a record; ${advice}`)
   })
 }
 
@@ -49,7 +51,8 @@ export function jsonRows(text: string, file: string, idField?: string): Row[] {
 export function collectionsIn(text: string, file: string): Row[] | undefined {
   if (jsonKind(text) !== 'object' || isNdjson(text)) return undefined
   assertWhole(text, file)
-  return isEntry(fieldsIn(text)) ? undefined : fieldRows(text)
+  const fields = fieldsIn(text)
+  return fields.size === 0 || isEntry(fields) ? undefined : fieldRows(text)
 }
 
 /** Splits an array into rows with line numbers; the array begins at `line`. */

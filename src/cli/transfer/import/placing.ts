@@ -1,3 +1,4 @@
+import { excerpt } from '../../../core/errors/excerpt.ts'
 import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
 import type { ExportedVersion } from '../../../core/csv/headings.ts'
@@ -83,7 +84,7 @@ class PathAssigner {
         throw lineFault(
           this.#file,
           line,
-          `a spreadsheet has rounded the id '${id}'; open that column as text`,
+          `a spreadsheet has rounded the id '${excerpt(id!)}'; open that column as text`,
         )
       const { id: field = key === undefined ? 'id' : undefined } = this.#options
       const ids = isRecord(data)
@@ -105,7 +106,7 @@ class PathAssigner {
     const fault = id.includes('/') ? 'it has a /' : pathFault(path)
     const why = fault ?? (isReserved(path) ? 'that name is reserved' : undefined)
     if (why === undefined) return path
-    throw lineFault(this.#file, line, `${why}, so the id '${id}' can't be used in a path`)
+    throw lineFault(this.#file, line, `${why}, so the id '${excerpt(id)}' can't be used in a path`)
   }
 
   /** Refuses an export of several globs, since `--into` would mix their entries. */
@@ -122,7 +123,7 @@ class PathAssigner {
   #claim(line: number, path: string): string {
     const other = this.#lines.get(path)
     if (other !== undefined) {
-      throw lineFault(this.#file, line, `'${path}' is already the path of line ${other}`)
+      throw lineFault(this.#file, line, `'${excerpt(path)}' is already the path of line ${other}`)
     }
     this.#lines.set(path, line)
     return path

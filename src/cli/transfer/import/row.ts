@@ -48,7 +48,16 @@ export function lastWriteOf(entry: ReadonlyMap<string, string>): bigint | undefi
   return BigInt(BigInt(created) > BigInt(updated) ? created : updated)
 }
 
-/** Makes the error for an invalid line. */
+/** Makes the error for an invalid line. Shorten what `why` quotes of the file, which may be huge. */
 export function lineFault(file: string, line: number, why: string): Error {
   return skerryError('FILE_INVALID', file, line, why)
+}
+
+/** True for a cell with digits and no letters, such as an amount or a date. */
+export function isNumeric(cell: string): boolean {
+  return /\d/.test(cell) && !/\p{L}/u.test(cell)
+}
+
+export function filled(cells: readonly string[]): string[] {
+  return cells.filter((cell) => cell.trim() !== '')
 }

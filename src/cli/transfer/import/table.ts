@@ -1,3 +1,4 @@
+import { excerpt } from '../../../core/errors/excerpt.ts'
 import { joinFields } from '../../../core/json.ts'
 import {
   DATA_HEADING,
@@ -7,7 +8,8 @@ import {
   versionInCell,
 } from '../../../core/csv/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
-import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
+import { headerFault } from './header.ts'
+import { isExport, type Layout, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
 import { plainName } from './plain-name.ts'
 import { assertNoSqlEntries, isJson } from './printouts.ts'
@@ -23,21 +25,13 @@ export interface TableOptions extends Fields, LayoutOptions, Decimals {}
  */
 export function tableRows(lines: readonly TableLine[], file: string, options: TableOptions): Row[] {
   const { header, records } = layoutOf(lines, file, options)
-  if (header === undefined) return []
   const isOurs = isExport(header)
   const all = columnsIn(header)
   const columns = chosenColumns(all, options)
-  const twice = columns.find(({ name, at }) =>
-    all.some((each) => each.name === name && each.at !== at),
-  )
-  if (twice !== undefined) {
-    const why = `two columns are called '${twice.name}'; rename one, or leave both out by --columns`
-    throw lineFault(file, header.line, why)
-  }
-  const numbers = new NumberFormat(file, options)
-  numbers.learn(records, columns)
+  assertUnique(columns, all, header, file)
+  assertNamed({ header, records }, lines, file, options)
+  const numbers = new NumberFormat(file, { records, columns, isExport: isOurs }, options)
   const rows = records.map((record) => {
-    assertNamed(record, header, file)
     const present = columns.filter(({ at, type }) => !isOurs || type === 'text' || record.cells[at])
     const fields = present.map((each) => [each.name, valueOf(record, each, numbers, file)] as const)
     const empty = columns.flatMap(({ at, name }) => (record.cells[at]?.trim() ? [] : name))
@@ -63,12 +57,8 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
   return rows
 }
 
-function valueOf(
-  record: TableLine,
-  { name, at, type }: Column,
-  numbers: NumberFormat,
-  file: string,
-): string {
+function valueOf(record: TableLine, column: Column, numbers: NumberFormat, file: string): string {
+  const { name, at, type } = column
   // Spreadsheets leave out empty fields at the end of a line.
   const text = record.cells[at] ?? ''
   const cell = record.sheetCells?.[at]
@@ -76,7 +66,7 @@ function valueOf(
     const why = `the formula in '${name}' has no result; recalculate and save it in a spreadsheet program`
     throw lineFault(file, record.line, why)
   }
-  if (type === 'number') return cell?.number ?? numbers.read(text, name, record.line)
+  if (type === 'number') return cell?.number ?? numbers.read(text, column, record.line)
   if (type === 'boolean') return truthIn(text, name, record.line, file)
   return type === 'json' ? jsonIn(text, name, record.line, file) : JSON.stringify(text)
 }
@@ -87,14 +77,22 @@ function truthIn(cell: string, name: string, line: number, file: string): string
   if (text === '') return 'null'
   if (/^(true|t|yes|y|1|wahr|ja|vrai|oui|verdadero|sí)$/i.test(text)) return 'true'
   if (/^(false|f|no|n|0|falsch|nein|faux|non|falso)$/i.test(text)) return 'false'
-  throw lineFault(file, line, `'${cell}' in '${name}' is not a boolean; write true or false`)
+  throw lineFault(
+    file,
+    line,
+    `'${excerpt(cell)}' in '${name}' is not a boolean; write true or false`,
+  )
 }
 
 function jsonIn(text: string, name: string, line: number, file: string): string {
   // Spreadsheets save these in capitals.
   if (text === 'TRUE' || text === 'FALSE') return text.toLowerCase()
   if (isJson(text)) return text.trim()
-  throw lineFault(file, line, `'${name}' holds JSON, where a text needs quotes, but has: ${text}`)
+  throw lineFault(
+    file,
+    line,
+    `'${name}' holds JSON, where a text needs quotes, but has: ${excerpt(text)}`,
+  )
 }
 
 /** Completes the rows of an export from its special columns: path, time, and data that is not an object. */
@@ -128,9 +126,38 @@ function columnsIn(header: TableLine): Column[] {
   })
 }
 
-function assertNamed({ line, cells }: TableLine, header: TableLine, file: string): void {
-  const unnamed = cells.findIndex((cell, at) => cell !== '' && !header.cells[at]?.trim())
-  if (unnamed < 0) return
-  const where = `the header, which is line ${header.line}`
-  throw lineFault(file, line, `field ${unnamed + 1} has no name in ${where}`)
+function assertUnique(
+  chosen: readonly Column[],
+  all: readonly Column[],
+  header: TableLine,
+  file: string,
+): void {
+  for (const { name } of chosen) {
+    const places = all.filter((column) => column.name === name).map(({ at }) => at + 1)
+    if (places.length === 1) continue
+    const advice = `rename one, leave them out by --columns, or name all by --header-line ${header.line} --headings`
+    throw lineFault(
+      file,
+      header.line,
+      `columns ${places.join(' and ')} share the heading '${name}'; ${advice}`,
+    )
+  }
+}
+
+/** Refuses a cell without a heading. `--columns` may leave it out, unless it lies beyond the header's end. */
+function assertNamed(
+  { header, records }: Layout,
+  lines: readonly TableLine[],
+  file: string,
+  { columns, headings }: TableOptions,
+): void {
+  const isUnnamed = (cell: string, at: number) =>
+    cell !== '' && (columns ? at >= header.cells.length : !header.cells[at]?.trim())
+  const record = records.find(({ cells }) => cells.some(isUnnamed))
+  if (record === undefined) return
+  const field = `field ${record.cells.findIndex(isUnnamed) + 1} has no name`
+  if (headings !== undefined) throw lineFault(file, record.line, `${field} in --headings`)
+  const advice = `quote a field that holds the delimiter, name all columns by --header-line ${header.line} --headings, or choose another --header-line`
+  const why = `${field} in the header, which is line ${header.line}; ${advice}`
+  throw headerFault(file, record.line, why, lines)
 }
