@@ -19,6 +19,9 @@ import { pulledKeys } from './options/keys.ts'
 /** The heap bytes to budget per character of a watched list. Covers parsed objects, JSON text and a margin. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
+/** The same for what the functions of actions and transactions hold, which share the heap with the watches. */
+const HEAP_PER_FUNCTION_CHARACTER = 32
+
 /** Creates a node's data API on top of its store. Errors of the application's filters and listeners are logged. */
 export function stateOn(
   store: Store,
@@ -34,6 +37,7 @@ export function stateOn(
     ...parts,
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
+    maxFunctionCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_FUNCTION_CHARACTER,
     maxWatchBytes: getHeapStatistics().heap_size_limit / 4,
     // `admin` on everything includes the permission of a link.
     quota: options.quota && new Quota(options.quota, env, (writer) => isNode(writer as Principal)),

@@ -25,6 +25,8 @@ export interface StateOptions {
    * limit.
    */
   readonly maxWatchedCharacters?: number
+  /** The memory limit in characters for what running actions and transactions hold together. Default: no limit. */
+  readonly maxFunctionCharacters?: number
   /** The limit on the overhead of all watches, in bytes. Watched entries don't count. Default: no limit. */
   readonly maxWatchBytes?: number
   /** The history that the operator has asked for. Only there do readers see the past. Default none. */

@@ -23,13 +23,7 @@ import { checkReadOptions } from './reads/options.ts'
 import { listName, queryOf } from './reads/range.ts'
 import { rangeOf, ValueReads, type VersionedEntry } from './reads/value-reads.ts'
 import type { State, TransactionOptions } from './state.ts'
-import {
-  formOf,
-  jsonText,
-  requestOf,
-  returnedRequests,
-  type ValueWrite,
-} from './writes/value-requests.ts'
+import { formOf, jsonText, requestOf, type ValueWrite } from './writes/value-requests.ts'
 import type { Matching, PatchForm, WriteResult } from './writes/writing.ts'
 import type { Reads } from '../core/reads.ts'
 
@@ -246,10 +240,11 @@ export class ValueState {
   /**
    * Reads entries, and makes the writes that `decide` returns as one batch, as if nothing else had run meanwhile. If
    * anything that it has read changes before the commit, `decide` runs again, so it must have no side effects. It
-   * throws to write nothing.
+   * throws to write nothing. It must await its reads, and must not use this object.
    * @returns the result of each write, in order
    * @throws what `decide` and {@link ValueState.batch} throw
-   * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts
+   * @throws SKERRY_CALL_MISTAKEN if `decide` breaks those rules
+   * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts; SKERRY_FUNCTIONS_BUSY after 10 s without memory
    * @throws SKERRY_ACTIONS_PAUSED after a restore, until `skerry recover --resume`
    * @example
    * await state.transaction(async (read) => {
@@ -261,8 +256,7 @@ export class ValueState {
     decide: (read: Reads) => readonly ValueWrite[] | Promise<readonly ValueWrite[]>,
     options: TransactionOptions = {},
   ): Promise<ValueResult[]> {
-    const requests = async (read: Reads) => returnedRequests(await decide(read))
-    return this.#values(await this.text.transact(this.#reads, requests, options))
+    return this.#values(await this.text.transact(this.#reads, decide, options))
   }
 
   #values(results: readonly WriteResult[]): ValueResult[] {

@@ -212,6 +212,23 @@ test('a repeated set or keyed push runs nothing, and a deleted call does not run
   expect([run.mock.calls.length, await dataAt('stock/tickets')]).toEqual([3, { left: 8 }])
 })
 
+test('only the same caller can repeat a call', async () => {
+  const { state, run, dataAt, queued, deliver } = await cinema()
+  const take = (by?: typeof ada) =>
+    outcomeOf(() => state.perform({ op: 'set', path: 'book/a', data: '{"seat":"a"}', by }))
+  const bob = { ...ada, name: 'bob' }
+  expect([await take(bob), await take(ada), await take(), await take(bob)]).toEqual([
+    'ok',
+    'CALL_INVALID',
+    'CALL_INVALID',
+    'ok',
+  ])
+  expect(await deliver(queued('set', 'book/a', { seat: 'a' }))).toMatchObject([
+    code('CALL_INVALID'),
+  ])
+  expect([run.mock.calls.length, await dataAt('seats/a')]).toEqual([1, { by: 'bob' }])
+})
+
 test('a delivered call counts once, also from two tabs at once, and after its entry has gone', async () => {
   const { store, state, values, run, call, deliver, dataAt } = await cinema()
   const item = call('a')
@@ -278,12 +295,6 @@ test('on a static node, an action opens its own glob, and its paths only to itse
     () => values.list('book/*'),
   ])
     expect(await outcomeOf(closed)).toBe('ROUTE_CLOSED')
-})
-
-test('a write of the process inside an action hangs nothing', async () => {
-  const { values, run } = await cinema()
-  run.mockImplementationOnce(async () => (await values.set('aside', 1), []))
-  expect(await outcomeOf(() => values.push('book/*', { seat: 'a' }))).toBe('ok')
 })
 
 test('a call is charged with its effects, a refused one without, and a failed or repeated one not at all', async () => {

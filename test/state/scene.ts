@@ -1,4 +1,5 @@
 import { onTestFinished, vi } from 'vitest'
+import { newAsyncScope } from '../../src/server/machine/async-context.ts'
 import type { HookFailure } from '../../src/state/hooks.ts'
 import type { StateOptions } from '../../src/state/options.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
@@ -24,6 +25,7 @@ await loadValidators()
 /** A state in simulated time, whose store deletes more than two entries by a range delete. */
 export async function scene(options: SceneOptions = {}) {
   const { env = new VirtualEnv(), versions = 0, attach } = options
+  Object.assign(env, { newAsyncScope })
   const [engine, hookFailed] = [new MemoryEngine(), vi.fn<(failure: HookFailure) => void>()]
   const history = new HistoryRetention({ '**': versions }, {})
   const store = await LocalStore.open(engine, env, { nodeId: 'own', deletesPerStep: 2, history })

@@ -4,10 +4,12 @@ import type { Reads } from '../../src/core/reads.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import type { ValueState, ValueWrite } from '../../src/state/values.ts'
 import type { LocalStore } from '../../src/store/local.ts'
+import { meanwhile } from '../support/meanwhile.ts'
 import { code, scene } from './scene.ts'
 
 const DONE: ValueWrite[] = [{ op: 'set', path: 'done', data: true }]
 const SAW = { where: { item: 'saw' } }
+const AXE = { where: { item: 'axe' } }
 
 /** A promise that the test resolves. */
 function gate() {
@@ -27,12 +29,15 @@ type Change = (values: ValueState, store: LocalStore) => Promise<unknown>
 const get: Read = (read) => read.get('bookings/1')
 const list: Read = (read) => read.list('bookings/*', SAW)
 const count: Read = (read) => read.count('bookings/*', SAW)
+const listTwice: Read = async (read) => [await list(read), await read.list('bookings/*', AXE)]
 
 const CHANGES: [string, Read, Change, runs: number][] = [
   ['a patch of an entry that it has read', get, (v) => v.patch('bookings/1', { a: 1 }), 2],
   ['the creation of a missing one', (r) => r.get('bookings/9'), (v) => v.set('bookings/9', 1), 2],
   ['a new match of its list', list, (v) => v.push('bookings/*', { item: 'saw' }), 2],
   ['a new match of its count', count, (v) => v.push('bookings/*', { item: 'saw' }), 2],
+  ['a new match of its first list', listTwice, (v) => v.push('bookings/*', { item: 'saw' }), 2],
+  ['a new match of its second list', listTwice, (v) => v.push('bookings/*', { item: 'axe' }), 2],
   ['an entry that stops matching', list, (v) => v.patch('bookings/1', { item: 'lift' }), 2],
   ['a delete', list, (v) => v.delete('bookings/1'), 2],
   ['a range delete', get, (v) => v.delete('bookings/*'), 2],
@@ -56,7 +61,7 @@ test.each(CHANGES)('a transaction meets %s', async (_, reading, change, expected
   let runs = 0
   await values.transaction(async (read) => {
     await reading(read)
-    if (++runs === 1) await change(values, store)
+    if (++runs === 1) await meanwhile(() => change(values, store))
     return DONE
   })
   expect(runs).toBe(expected)
@@ -76,9 +81,9 @@ test.each(CHANGES)(
       vi.spyOn(engine, 'write').mockImplementationOnce((...given) =>
         disk.opened.then(() => write(...given)),
       )
-      void values.set('slow', 1)
+      void meanwhile(() => values.set('slow', 1))
       await new Promise(setImmediate)
-      changed = change(values, store)
+      changed = meanwhile(() => change(values, store))
       await new Promise(setImmediate)
       setImmediate(disk.open)
       return DONE
@@ -95,7 +100,7 @@ test('conditions do not narrow a read whose values a filter changes', async () =
   const counts: number[] = []
   await values.transaction(async (read) => {
     if (counts.push((await read.count('bookings/*', SAW)).count) === 1)
-      await values.set('bookings/9', { item: 'lift' })
+      await meanwhile(() => values.set('bookings/9', { item: 'lift' }))
     return DONE
   })
   expect(counts).toEqual([3, 4])
@@ -121,7 +126,7 @@ test("a throw writes nothing, and reaches the caller unless the function's reads
   let runs = 0
   const done = values.transaction(async (read) => {
     await get(read)
-    if (runs === 0) await values.delete('bookings/1')
+    if (runs === 0) await meanwhile(() => values.delete('bookings/1'))
     throw errors[runs++]!
   })
   await expect(done).rejects.toBe(errors[1])
@@ -196,7 +201,7 @@ test('a function that hangs in its turn delays only those that read the same, an
   const hung = gate()
   const first = values.transaction(async (read) => {
     const writes = await takeNumber(read, 'acme/*')
-    if (++runs === 1) await values.set('acme/other', { n: 1 })
+    if (++runs === 1) await meanwhile(() => values.set('acme/other', { n: 1 }))
     else await hung.opened
     return writes
   })

@@ -170,6 +170,11 @@ export const stateErrors = {
     status: 409,
     message: (path: string, why: string) => `'${excerpt(path)}' is the call of an action, ${why}`,
   },
+  FUNCTIONS_BUSY: {
+    status: 503,
+    message: () =>
+      'other actions and transactions take all the memory for their reads; nothing was written, so try again, or read less',
+  },
   TRANSACTION_BUSY: {
     status: 503,
     message: (pattern: string, seconds: number) =>

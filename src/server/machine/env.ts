@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
+import { containRejection, newAsyncScope } from './async-context.ts'
 import { newCallTracker } from './call-tracker.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -37,6 +38,8 @@ export const machineEnv: Env = {
   },
   nextSlice,
   newCallTracker,
+  newAsyncScope,
+  containRejection,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
   hash: (text) => hash('sha256', text, 'hex'),
 }
@@ -53,6 +56,8 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     uptime: () => env.uptime?.(),
     ...(env.nextSlice && { nextSlice: env.nextSlice }),
     newCallTracker: env.newCallTracker ?? newCallTracker,
+    newAsyncScope: env.newAsyncScope ?? newAsyncScope,
+    containRejection: env.containRejection ?? containRejection,
     random: () => env.random(),
     hash: env.hash,
     ...(env.passwordCost && { passwordCost: env.passwordCost }),

@@ -1,13 +1,11 @@
 import { type ActionCall, parentOf } from '../../core/action.ts'
-import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import type { Reads } from '../../core/reads.ts'
 import { principalName, type Writer } from '../../store/entry-store.ts'
+import type { StateOptions } from '../options.ts'
 import type { AnyAction } from '../rules/actions.ts'
-import { MAX_TRANSACTION_MS } from '../transactions/turns.ts'
+import type { FunctionRun } from '../transactions/function-run.ts'
 import { BatchError } from '../writes/batch.ts'
 import type { EffectWriter } from '../writes/guard.ts'
-import { returnedRequests } from '../writes/value-requests.ts'
 import { isGlobDelete, type WriteRequest } from '../writes/writing.ts'
 
 /** An error of an action's function or writes. The caller must not learn more than that there was one. */
@@ -16,10 +14,18 @@ export class ActionFailure extends Error {}
 /** The errors by which a rule of the app rejects an effect. */
 const REJECTIONS = ['SKERRY_FILTER_REFUSED', 'SKERRY_SCHEMA_VIOLATED', 'SKERRY_VALUE_TAKEN']
 
+const LATE_REFUSAL =
+  "the function has called 'refuse' after it had returned, so the call was not refused; await each check"
+
 interface StoredCall {
   readonly path: string
   readonly args: unknown
   readonly by: Writer | undefined
+}
+
+export interface EffectParts extends Pick<StateOptions, 'actionFailed'> {
+  /** The limit for one entry, and for all effects of a call, as for the body of a batch. */
+  readonly maxDataCharacters: number
 }
 
 /**
@@ -29,19 +35,21 @@ interface StoredCall {
 export async function effectsOf(
   action: AnyAction,
   { path, args, by }: StoredCall,
-  read: Reads,
-  { env }: { readonly env: Env },
+  run: FunctionRun,
+  { actionFailed, maxDataCharacters }: EffectParts,
 ): Promise<WriteRequest[]> {
+  let hasReturned = false
   const call: ActionCall = {
     parent: parentOf(path),
     principal: principalName(by),
     refuse(why) {
-      throw skerryError('ACTION_REFUSED', String(why))
+      if (hasReturned) actionFailed?.({ path, error: skerryError('CALL_MISTAKEN', LATE_REFUSAL) })
+      return run.fail(skerryError('ACTION_REFUSED', String(why)))
     },
   }
   try {
-    const writes = await inTime(env, async () => action.run(read, args, call))
-    const requests = returnedRequests(writes)
+    const requests = await run.decide((read) => action.run(read, args, call), maxDataCharacters)
+    hasReturned = true
     // An id of `*` in the arguments would delete all entries.
     if (requests.some(isGlobDelete))
       throw new Error('an action must name each entry that it deletes')
@@ -71,14 +79,4 @@ function isOfCall({ code }: SkerryError): boolean {
 function effectWriter(caller: Writer): EffectWriter {
   const { name = '', authenticated = false } = caller
   return { name, authenticated, may: () => true, actsFor: caller }
-}
-
-/** Gives up on a function that hangs, since its caller's later writes wait for it. */
-function inTime<T>(env: Env, run: () => Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const cancel = env.setTimer(MAX_TRANSACTION_MS, () =>
-      reject(new Error(`its function did not finish within ${MAX_TRANSACTION_MS / 1000} s`)),
-    )
-    run().then(resolve, reject).finally(cancel)
-  })
 }

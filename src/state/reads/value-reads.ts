@@ -26,19 +26,32 @@ interface Parts {
   readonly versions: { of(entry: Entry): string }
 }
 
+/** Learns of the entries that reads return. */
+export interface ReadObserver {
+  /** Throws to fail the read. */
+  beforeParse(entries: readonly Entry[]): void
+  parsed(text: string, value: unknown): void
+}
+
 /** Reads entries as plain values, and refuses the mistakes in the arguments. */
 export class ValueReads {
   readonly #queries: Queries
   readonly #parts: Parts
+  readonly #observer: ReadObserver | undefined
 
-  constructor(queries: Queries, parts: Parts) {
+  constructor(queries: Queries, parts: Parts, observer?: ReadObserver) {
     this.#queries = queries
     this.#parts = parts
+    this.#observer = observer
+  }
+
+  observed(observer: ReadObserver): ValueReads {
+    return new ValueReads(this.#queries, this.#parts, observer)
   }
 
   async get<T = unknown>(path: string): Promise<VersionedEntry<T> | null> {
     const entry = await this.#queries.get(path)
-    return entry === undefined ? null : this.versioned<T>(entry)
+    return entry === undefined ? null : this.#parse<T>([entry])[0]!
   }
 
   async list<T = unknown>(
@@ -48,17 +61,22 @@ export class ValueReads {
     refuseMistake(listMistake(glob))
     checkReadOptions('list', options)
     const entries = await this.#queries.list(glob, rangeOf(options as ListQuery))
-    return withSource(
-      entries.map((entry) => this.versioned<T>(entry)),
-      entries.source!,
-      entries.hints,
-    )
+    return withSource(this.#parse<T>(entries), entries.source!, entries.hints)
   }
 
   async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
     refuseMistake(listMistake(glob))
     checkReadOptions('count', options)
     return this.#queries.count(glob, options as CountQuery)
+  }
+
+  #parse<T>(entries: readonly Entry[]): VersionedEntry<T>[] {
+    this.#observer?.beforeParse(entries)
+    return entries.map((entry) => {
+      const value = this.versioned<T>(entry)
+      this.#observer?.parsed(entry.data!, value.data)
+      return value
+    })
   }
 
   versioned<T>(entry: Entry): VersionedEntry<T> {

@@ -14,6 +14,7 @@ import {
 } from './output.ts'
 import { printSorted } from './print-sorted.ts'
 import {
+  awaitStandard,
   blameSchema,
   checkByStandard,
   isStandardSchema,
@@ -63,14 +64,15 @@ type Check = (value: unknown) => Verdict
 /** A JSON Schema or a Standard Schema, ready to check data. */
 export class Schema {
   readonly #check: Check
-  readonly #converts: boolean
+  /** The schema, if it is a Standard Schema. Only those convert values. */
+  readonly #standard: StandardSchema | undefined
 
   /**
    * @param name the label of this schema in error messages
    * @throws SKERRY_OPTION_INVALID if `schema` is not valid
    */
   constructor(name: string, schema: JsonSchema | StandardSchema) {
-    this.#converts = isStandardSchema(schema)
+    this.#standard = isStandardSchema(schema) ? schema : undefined
     this.#check = isStandardSchema(schema)
       ? (value) => checkByStandard(value, schema)
       : compiled(name, schema)
@@ -87,12 +89,15 @@ export class Schema {
   }
 
   /**
-   * Checks the arguments of an action, and returns the value that its function gets.
+   * Checks the arguments of an action, and returns the value that its function gets. That is done before the commit, so
+   * the schema may be asynchronous.
    * @throws SKERRY_SCHEMA_VIOLATED, also for a field that the schema drops
    */
-  parse(path: string, text: string, options: OutputOptions): unknown {
-    const output = this.check(path, text)
-    if (this.#converts) this.#print(path, text, output, options)
+  async parse(path: string, text: string, options: OutputOptions): Promise<unknown> {
+    if (!this.#standard) return this.check(path, text)
+    const { violation, output } = await awaitStandard(JSON.parse(text), this.#standard)
+    if (violation) throw schemaError(path, text, violation)
+    this.#print(path, text, output, options)
     return output
   }
 
@@ -102,7 +107,7 @@ export class Schema {
    */
   convert(path: string, text: string, options: ConversionOptions): string {
     const output = this.check(path, text)
-    const printed = this.#converts ? this.#print(path, text, output, options) : text
+    const printed = this.#standard ? this.#print(path, text, output, options) : text
     if (printed === text) return text
     // Such an entry would refuse each later patch.
     if (printed === undefined || this.#check(JSON.parse(printed)).violation) {
@@ -115,7 +120,7 @@ export class Schema {
 
   /** True if the schema would compute other values for `merged` than it has, which are those of `accepted`. */
   isStale(merged: string, accepted: string): boolean {
-    if (!this.#converts) return false
+    if (!this.#standard) return false
     const converted = this.#convertStored(merged)
     const before = this.#convertStored(accepted)
     return isComputedAnew(converted, before)

@@ -52,15 +52,31 @@ export function checkByStandard(value: unknown, schema: StandardSchema): Verdict
         'a check of the schema is asynchronous or has thrown; checks must be synchronous, and must not throw',
       )
     }
-    const { issues } = outcome
-    if (!issues) return { output: outcome.value }
-    const { message = 'no reason given', path } = issues[0] ?? {}
-    const field = keysOf(path)
-    const fault = `${fieldAt(field.map(stepTo).join(''))} is refused: ${message}`
-    return { violation: { fault, field, issues: () => issues } }
+    return judge(outcome)
   } catch (error) {
-    return blameSchema(`a check of the schema has thrown: ${messageOf(error)}`)
+    return blameThrow(error)
   }
+}
+
+/** Like {@link checkByStandard}, for a schema that may be asynchronous. */
+export async function awaitStandard(value: unknown, schema: StandardSchema): Promise<Verdict> {
+  try {
+    return judge(await schema['~standard'].validate(value))
+  } catch (error) {
+    return blameThrow(error)
+  }
+}
+
+function judge({ issues, value }: Outcome): Verdict {
+  if (!issues) return { output: value }
+  const { message = 'no reason given', path } = issues[0] ?? {}
+  const field = keysOf(path)
+  const fault = `${fieldAt(field.map(stepTo).join(''))} is refused: ${message}`
+  return { violation: { fault, field, issues: () => issues } }
+}
+
+function blameThrow(error: unknown): Verdict {
+  return blameSchema(`a check of the schema has thrown: ${messageOf(error)}`)
 }
 
 /** Refuses a value for a fault of the schema, which no field of a form can mend. */

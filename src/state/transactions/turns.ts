@@ -29,7 +29,7 @@ export class Turn {
    * @returns the wait, if there is one
    */
   beforeRead(pattern: string): Promise<void> | undefined {
-    if (this.#place === undefined && this.#queues.has(pattern) && this.#leftMs > 0)
+    if (this.#place === undefined && this.#queues.has(pattern) && this.leftMs > 0)
       this.#join(pattern)
     return this.#place?.granted
   }
@@ -40,7 +40,7 @@ export class Turn {
    * @throws SKERRY_TRANSACTION_BUSY
    */
   async afterConflict(stale: readonly string[]): Promise<void> {
-    if (this.#leftMs <= 0) throw busy(stale[0]!)
+    if (this.leftMs <= 0) throw busy(stale[0]!)
     if (this.#place === undefined || !stale.includes(this.#place.pattern)) {
       this.end()
       this.#join(stale[0]!)
@@ -53,7 +53,7 @@ export class Turn {
     this.#place = undefined
   }
 
-  get #leftMs(): number {
+  get leftMs(): number {
     return this.#endMs - this.#env.monotonicMs()
   }
 
@@ -67,7 +67,7 @@ export class Turn {
       giveUp = reject
     })
     // The timer also ends the turn of a function that hangs.
-    const cancel = this.#env.setTimer(this.#leftMs, () => {
+    const cancel = this.#env.setTimer(this.leftMs, () => {
       giveUp(busy(pattern))
       this.end()
     })

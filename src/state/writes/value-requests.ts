@@ -1,4 +1,4 @@
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import { conditionMistake } from '../../core/mistakes/arguments.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
@@ -43,14 +43,4 @@ export function requestOf(write: ValueWrite, item: number): WriteRequest {
   } catch (error) {
     throw ofItem(item, error)
   }
-}
-
-/** Converts what the function of a transaction has returned. */
-export function returnedRequests(writes: unknown): WriteRequest[] {
-  if (!Array.isArray(writes))
-    throw skerryError(
-      'BATCH_INVALID',
-      'the function must return a list of writes, if only an empty one',
-    )
-  return (writes as ValueWrite[]).map(requestOf)
 }

@@ -1,0 +1,159 @@
+import { type Entry, sizeOf } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import { returnedMistake } from '../../core/mistakes/returned.ts'
+import { MAX_BATCH_WRITES } from '../../core/protocol/requests.ts'
+import type { Reads } from '../../core/reads.ts'
+import type { ValueReads } from '../reads/value-reads.ts'
+import { requestOf, type ValueWrite } from '../writes/value-requests.ts'
+import type { WriteRequest } from '../writes/writing.ts'
+import type { FunctionScope } from './function-scope.ts'
+import type { MemoryShare } from './memory.ts'
+import { RoundedNumbers } from './rounded.ts'
+
+/** The memory of a parsed entry beyond its text, in characters. */
+const ENTRY_OVERHEAD = 64
+
+interface RunParts {
+  readonly env: Env
+  readonly scope: FunctionScope
+  readonly memory: MemoryShare
+  readonly source: ValueReads
+  /** Waits for the turn of a read, and adds it to the read set. */
+  readonly trackRead: (pattern: string, options?: object) => Promise<void>
+}
+
+/** One run of an application's function. It bounds what the function reads and returns, and ends its reads with it. */
+export class FunctionRun {
+  hasEnded = false
+  /** True if the function has to start again, in its turn for memory. */
+  lacksRoom = false
+  readonly #parts: RunParts
+  readonly #rounded = new RoundedNumbers()
+  #openReads = 0
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(parts: RunParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Runs the function, and converts the writes that it returns.
+   * @param maxCharacters limits the size of all those writes
+   * @throws what the function throws, SKERRY_CALL_MISTAKEN, and the errors of a malformed batch
+   */
+  async decide(work: (read: Reads) => unknown, maxCharacters = Infinity): Promise<WriteRequest[]> {
+    if (this.hasEnded) throw new Error('the transaction has ended')
+    let returned: unknown
+    try {
+      returned = await this.#parts.scope.enter(this, () => work(this.#createReads()))
+    } catch (error) {
+      this.#failure ??= { error }
+    }
+    if (this.hasEnded) throw new Error('the transaction has ended')
+    this.end()
+    const mistake = returnedMistake(returned)
+    if (this.#failure) throw this.#failure.error
+    refuseMistake(mistake)
+    if (this.#openReads > 0)
+      refuseMistake(
+        'the function has returned before its reads; await each, in a loop or by Promise.all instead of forEach',
+      )
+    return this.#convert(returned as ValueWrite[], maxCharacters)
+  }
+
+  /** Throws an error at the function. The run fails with the first such error, even if the function catches it. */
+  fail(error: unknown): never {
+    this.#failure ??= { error }
+    // The function may have left out an `await`, and the error has reached its caller anyway.
+    this.#parts.env.containRejection?.(error)
+    throw error
+  }
+
+  end(): void {
+    this.hasEnded = true
+    this.#parts.scope.leave(this)
+  }
+
+  #createReads(): Reads {
+    const source = this.#parts.source.observed({
+      beforeParse: (entries) => this.#holdEntries(entries),
+      parsed: (text, value) => this.#rounded.note(text, value),
+    })
+    return {
+      get: (path) => this.#read(path, undefined, () => source.get(path)),
+      list: (glob, options) =>
+        this.#read(glob, options, () => this.#list(() => source.list(glob, options))),
+      count: (glob, options) => this.#read(glob, options, () => source.count(glob, options)),
+    }
+  }
+
+  /** A read that outlives its function never settles, so no code goes on that would decide too late. */
+  #read<T>(pattern: string, options: object | undefined, read: () => Promise<T>): Promise<T> {
+    const { scope, trackRead, env } = this.#parts
+    return new Promise((resolve, reject: (error: Error) => void) => {
+      if (this.hasEnded) return
+      this.#openReads++
+      const settle = (finish: () => void) => {
+        if (this.hasEnded) return
+        this.#openReads--
+        finish()
+      }
+      const reading = scope.outside(async () => {
+        await trackRead(pattern, options)
+        this.#assertRunning()
+        return read()
+      })
+      reading.then(
+        (found) => settle(() => resolve(found)),
+        (error: Error) =>
+          settle(() => {
+            if (this.lacksRoom) env.containRejection?.(error)
+            reject(error)
+          }),
+      )
+    })
+  }
+
+  async #list<T>(list: () => Promise<T>): Promise<T> {
+    const release = await this.#parts.memory.beginList()
+    try {
+      this.#assertRunning()
+      return await list()
+    } finally {
+      release()
+    }
+  }
+
+  #assertRunning(): void {
+    if (this.hasEnded) throw new Error('the function has ended')
+    if (this.lacksRoom) throw this.#failure!.error
+  }
+
+  #holdEntries(entries: readonly Entry[]): void {
+    this.#assertRunning()
+    this.#hold(entries.reduce((sum, entry) => sum + sizeOf(entry) + ENTRY_OVERHEAD, 0))
+  }
+
+  #hold(characters: number): void {
+    if (this.#parts.memory.hold(characters)) return
+    this.lacksRoom = true
+    this.fail(skerryError('FUNCTIONS_BUSY'))
+  }
+
+  /** Counts each write as it is printed, since a list of references to one value takes no memory before. */
+  #convert(writes: readonly ValueWrite[], maxCharacters: number): WriteRequest[] {
+    if (writes.length > MAX_BATCH_WRITES) throw skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
+    let characters = 0
+    return writes.map((write, item) => {
+      const request = requestOf(write, item)
+      if (request.op === 'delete') return this.#rounded.restore(request, undefined)
+      characters += request.data.length
+      if (characters > maxCharacters)
+        refuseMistake(`the writes of the action have more than ${maxCharacters} characters of data`)
+      this.#hold(request.data.length)
+      return this.#rounded.restore(request, (write as { data: unknown }).data)
+    })
+  }
+}
