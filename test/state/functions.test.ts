@@ -289,6 +289,23 @@ test('four lists are read at a time', async () => {
   await Promise.all(all)
 })
 
+test('a call that runs out of time behind the lists of others gets 503, and lists that hang give way', async () => {
+  const beforeRead = () => new Promise<void>(() => undefined)
+  const { values, run, call, pass, actionFailed } = await node({
+    filters: { 'slow/*': { beforeRead } },
+  })
+  for (let count = 0; count < 8; count++)
+    void values.transaction(async (read) => (await read.list('slow/*'), []))
+  await pass(1000)
+  run.mockImplementation(async (read) => (await read.list('a/*'), DONE))
+  const first = outcomeOf(call)
+  await pass(11_000, 1000)
+  const second = outcomeOf(call)
+  await pass(9000, 1000)
+  expect([await first, await second]).toEqual(['FUNCTIONS_BUSY', 'ok'])
+  expect(actionFailed).not.toHaveBeenCalled()
+})
+
 test('the effects of a call are limited to the size of a batch, before all are printed', async () => {
   const { run, call, actionFailed } = await node({ maxDataCharacters: 1000 })
   const toJSON = vi.fn(() => 'x'.repeat(400))

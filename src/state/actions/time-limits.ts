@@ -1,4 +1,6 @@
 import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { FunctionRun } from '../transactions/function-run.ts'
 import { FunctionTimeout } from '../transactions/transactions.ts'
 import { MAX_TRANSACTION_MS } from '../transactions/turns.ts'
 
@@ -11,6 +13,7 @@ interface LimitedCall {
   readonly pattern: string
   readonly user: string | undefined
   readonly isOffline: boolean
+  readonly run: FunctionRun
 }
 
 /** Limits the time of actions. A call holds its outbox, so a service that hangs must not get 10 s at each retry. */
@@ -23,14 +26,18 @@ export class TimeLimits {
     this.#env = env
   }
 
-  /** @throws FunctionTimeout, and what `work` throws */
-  async limit<T>({ pattern, user, isOffline }: LimitedCall, work: () => Promise<T>): Promise<T> {
+  /** @throws FunctionTimeout; SKERRY_FUNCTIONS_BUSY if most of the time went to other functions; and what `work` throws */
+  async limit<T>(
+    { pattern, user, isOffline, run }: LimitedCall,
+    work: () => Promise<T>,
+  ): Promise<T> {
     this.#forgetOld()
     const key = JSON.stringify([pattern, user])
     const isBrief = isOffline && this.#timeouts.has(key)
     const ms = isBrief ? BRIEF_MS : MAX_TRANSACTION_MS
     const result = await new Promise<T>((resolve, reject) => {
       const cancel = this.#env.setTimer(ms, () => {
+        if (run.waitedMs > ms / 2) return reject(skerryError('FUNCTIONS_BUSY'))
         if (!isBrief) this.#noteTimeout(key)
         const since = isBrief ? ', which it gets for five minutes after a time-out' : ''
         reject(new FunctionTimeout(`its function did not finish within ${ms / 1000} s${since}`))

@@ -11,6 +11,7 @@ import type { WriteRequest } from '../writes/writing.ts'
 import type { FunctionScope } from './function-scope.ts'
 import type { MemoryShare } from './memory.ts'
 import { RoundedNumbers } from './rounded.ts'
+import { MAX_TRANSACTION_MS } from './turns.ts'
 
 /** The memory of a parsed entry beyond its text, in characters. */
 const ENTRY_OVERHEAD = 64
@@ -32,10 +33,19 @@ export class FunctionRun {
   readonly #parts: RunParts
   readonly #rounded = new RoundedNumbers()
   #openReads = 0
+  #openLists = 0
+  #waitedMs = 0
+  #waitingSinceMs: number | undefined
   #failure: { readonly error: unknown } | undefined
 
   constructor(parts: RunParts) {
     this.#parts = parts
+  }
+
+  /** The time for which the function has waited behind the lists of others. */
+  get waitedMs(): number {
+    const nowMs = this.#parts.env.monotonicMs()
+    return this.#waitedMs + nowMs - (this.#waitingSinceMs ?? nowMs)
   }
 
   /**
@@ -117,11 +127,23 @@ export class FunctionRun {
   }
 
   async #list<T>(list: () => Promise<T>): Promise<T> {
-    const release = await this.#parts.memory.beginList()
+    const { env, memory } = this.#parts
+    // A wait behind the function's own lists is its own slowness.
+    const isFirst = this.#openLists++ === 0
+    if (isFirst) this.#waitingSinceMs = env.monotonicMs()
+    const release = await memory.beginList()
+    if (isFirst) {
+      this.#waitedMs = this.waitedMs
+      this.#waitingSinceMs = undefined
+    }
+    // A `beforeRead` hook that hangs must not stop the lists of all functions for good.
+    const cancel = env.setTimer(MAX_TRANSACTION_MS, release)
     try {
       this.#assertRunning()
       return await list()
     } finally {
+      this.#openLists--
+      cancel()
       release()
     }
   }
