@@ -68,7 +68,7 @@ export interface Sharing {
   readonly unrescued?: string | undefined
   /**
    * Runs a task that may write once. The follower has all earlier commits by then, and no other server's comes between.
-   * If there is no turn to be had, the engine reports trouble and rejects.
+   * The task must not wait for {@link catchUp}. If there is no turn to be had, the engine reports trouble and rejects.
    */
   readonly inTurn: <T>(task: () => Promise<T>) => Promise<T>
   /** Resolves once the follower has every commit that was acknowledged before the call. */

@@ -6,8 +6,11 @@ import { codeOf, Primary } from './primary.ts'
 /** The longest wait for a connection, or for the answer to a statement. */
 export const TIMEOUT_MS = 5000
 
-/** The connections of a store: one commits, one follows the log, and one asks for its end or ends a stuck commit. */
+/** The connections of a store: one commits, one follows the log, and one is spare, as for a check of the settings. */
 const CONNECTIONS = 3
+
+/** The SQLSTATE at the end of `lock_timeout`. */
+export const LOCK_TIMED_OUT = '55P03'
 
 /** The errors of a process that creates a schema, table or function at the same time as another. */
 const DUPLICATE = ['23505', '42P06', '42P07', '42710', '42723']
@@ -25,7 +28,8 @@ export interface Queryable {
 
 /**
  * A PostgreSQL, wherever its primary is. Nothing is kept in a session, so a pooler in transaction mode may stand
- * between.
+ * between. Its pool may have a single connection, so code that holds a {@link Connection} must never wait for another,
+ * nor for work that needs one. `test/features/postgres/pooler.long.test.ts` runs a store on such a pool.
  */
 export class Database implements Queryable {
   /** True if the operator has declared that commits are durable without `fsync`. */
@@ -81,7 +85,7 @@ export class Database implements Queryable {
   }
 }
 
-/** A connection taken from the pool. Any failure closes it, which also ends its transaction. */
+/** A connection taken from the pool. Any failure ends its transaction, and gives it up. */
 export class Connection implements Queryable {
   #taken: Taken | undefined
 
@@ -107,8 +111,10 @@ export class Connection implements Queryable {
       if (isUnconfirmed) throw new Error('no synchronous replica has confirmed the commit')
       return [results].flat().at(-1)!.rows as Row[]
     } catch (error) {
+      // A busy store has many of these time-outs, which must not each cost a new login.
+      if (codeOf(error) === LOCK_TIMED_OUT) await this.end('ROLLBACK')
       // Without an answer of PostgreSQL, its machine may be gone.
-      this.#release('severity' in (error as object) ? 'broken' : 'lost')
+      else this.#release('severity' in (error as object) ? 'broken' : 'lost')
       throw error
     } finally {
       client.off('notice', noticed)

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, beforeEach } from 'vitest'
-import { PostgresServer, sql, whyNoPostgres } from './server.ts'
+import { PostgresServer, sql, whyNoPgBouncer, whyNoPostgres } from './server.ts'
 
 /** Gives the tests of a file one PostgreSQL. With `POSTGRES_POOLED=1`, `url` leads through PgBouncer. */
 export function withPostgres(): { server: PostgresServer; url: string } {
-  const why = whyNoPostgres()
+  const isPooled = Boolean(process.env['POSTGRES_POOLED'])
+  const why = whyNoPostgres() ?? (isPooled ? whyNoPgBouncer() : undefined)
   const scene = {} as ReturnType<typeof withPostgres>
   beforeEach((context) => {
     if (why) context.skip(why)
@@ -12,7 +13,7 @@ export function withPostgres(): { server: PostgresServer; url: string } {
   if (why) return scene
   beforeAll(async () => {
     scene.server = await PostgresServer.start()
-    scene.url = process.env['POSTGRES_POOLED'] ? await scene.server.pooled() : scene.server.url
+    scene.url = isPooled ? await scene.server.pooled() : scene.server.url
   })
   afterAll(() => scene.server.stop())
   return scene

@@ -24,6 +24,14 @@ export function whyNoPostgres(): string | undefined {
   return whyMissing('postgresql', programs) ?? whyMissing('procps', pgrep)
 }
 
+/** Debian's is not on the PATH of ordinary users. */
+const findPgBouncer = (): string => pathOf('pgbouncer') || pathOf('/usr/sbin/pgbouncer')
+
+/** Why the tests that need PgBouncer must be skipped; undefined if they need not. */
+export function whyNoPgBouncer(): string | undefined {
+  return whyMissing('pgbouncer', findPgBouncer)
+}
+
 /** PostgreSQL and PgBouncer refuse to run as root. */
 export function account(): { uid?: number; gid?: number } {
   if (process.getuid?.() !== 0) return {}
@@ -54,7 +62,7 @@ export class PostgresServer {
   readonly #as = { ...account(), cwd: this.#directory }
   readonly #programs = programs()
   #process: ChildProcess | undefined
-  #pooler: ChildProcess | undefined
+  readonly #poolers: ChildProcess[] = []
 
   constructor(port: number) {
     this.port = port
@@ -136,18 +144,18 @@ export class PostgresServer {
     await this.start()
   }
 
-  /** Starts PgBouncer in transaction mode, and resolves to its address. */
-  async pooled(): Promise<string> {
+  /** Starts PgBouncer in transaction mode with that many connections, and resolves to its address. */
+  async pooled(size = 20): Promise<string> {
     const port = await freePort()
     const lines = [
       '[databases]',
-      `* = host=127.0.0.1 port=${this.port} user=postgres`,
+      `* = host=127.0.0.1 port=${this.port} user=postgres pool_size=${size}`,
       '[pgbouncer]',
     ]
     lines.push('listen_addr = 127.0.0.1', `listen_port = ${port}`, 'unix_socket_dir =')
     lines.push('auth_type = any', 'pool_mode = transaction', 'server_round_robin = 1')
-    const file = this.file('pooler.ini', lines.join('\n'))
-    this.#pooler = spawn('pgbouncer', [file], { ...this.#as, stdio: 'ignore' })
+    const file = this.file(`pooler-${port}.ini`, lines.join('\n'))
+    this.#poolers.push(spawn(findPgBouncer(), [file], { ...this.#as, stdio: 'ignore' }))
     const url = this.url.replace(`${this.port}`, `${port}`)
     await until(() => answers(url), 'the start of PgBouncer')
     return url
@@ -169,7 +177,7 @@ export class PostgresServer {
   }
 
   async stop(): Promise<void> {
-    this.#pooler?.kill('SIGKILL')
+    for (const pooler of this.#poolers) pooler.kill('SIGKILL')
     if (isRunning(this.#process)) {
       this.#process!.kill('SIGCONT')
       this.#process!.kill('SIGQUIT')

@@ -5,8 +5,9 @@ import type { EngineOp } from '../../../store/engine.ts'
 import { unpackIdentity } from '../../../store/epochs/identity.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 import type { Follower } from '../../../store/store-engine.ts'
+import type { Queryable } from '../database.ts'
 import type { Copy } from './copy.ts'
-import type { Head, Mark, Tables } from './tables.ts'
+import type { Head, LoggedCommit, Mark, Tables } from './tables.ts'
 
 const WENT_BACK = 'the database went back in time'
 
@@ -70,19 +71,22 @@ export class Replica {
   }
 
   /** Applies the commits up to `head`, which must have been read after the last change of the copy. */
-  async advance(head: Mark): Promise<void> {
+  async advance(head: Mark, via: Queryable): Promise<void> {
     const copy = this.#copy
+    while (copy.label!.id !== head.id)
+      await this.applyLogged(await this.#tables.commitsAt(copy.label!.position, head.position, via))
+  }
+
+  /** Applies the page of the log that begins at the copy's position. Needs no connection. */
+  async applyLogged(commits: readonly LoggedCommit[]): Promise<void> {
     const astray = (): Error => {
       this.#isAstray = true
       return new Astray()
     }
-    while (copy.label!.id !== head.id) {
-      const commits = await this.#tables.commitsAt(copy.label!.position, head.position)
-      if (commits.length === 0) throw astray()
-      for (const { parent, ops, end } of commits) {
-        if (parent !== copy.label!.id || ops === undefined) throw astray()
-        await this.apply(ops, end)
-      }
+    if (commits.length === 0) throw astray()
+    for (const { parent, ops, end } of commits) {
+      if (parent !== this.#copy.label!.id || ops === undefined) throw astray()
+      await this.apply(ops, end)
     }
   }
 
@@ -102,8 +106,9 @@ export class Replica {
   async rebuild({ life, position, id }: Head, signal: AbortSignal): Promise<void> {
     if (life !== this.#life) throw this.#mismatch('is a copy of another store')
     const copy = this.#copy
+    const { database } = this.#tables
     this.#isAstray = true
-    if (copy.label?.isWhole && (await this.#tables.includes(copy.label)) === false) {
+    if (copy.label?.isWhole && (await this.#tables.includes(copy.label, database)) === false) {
       this.loss = WENT_BACK
       await copy.clear(true)
     } else if (copy.label || copy.damage) await copy.clear()
@@ -111,9 +116,9 @@ export class Replica {
     for await (const ops of this.#tables.records()) {
       signal.throwIfAborted()
       await this.apply(ops, {})
-      await this.advance(await this.#tables.head())
+      await this.advance(await this.#tables.head(), database)
     }
-    await this.advance(await this.#tables.head())
+    await this.advance(await this.#tables.head(), database)
     await copy.write([], { isWhole: true })
     await this.follower?.reload()
     this.#isAstray = false

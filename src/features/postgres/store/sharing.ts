@@ -54,7 +54,10 @@ export class PostgresSharing implements Sharing {
   readonly #closing = new AbortController()
   /** Serialises this server's transactions. */
   readonly #locking = serial()
-  /** Serialises changes to the copy. Waiting for the lock happens outside this queue, so that reads can continue. */
+  /**
+   * Serialises changes to the copy. Waiting for the lock happens outside this queue, so that reads can continue.
+   * The holder of the lock waits in it, so a task that is not inside `#locking` must not ask for a connection.
+   */
   readonly #copying = serial()
   readonly #asking = serial()
   readonly #polling: PeriodicTask
@@ -200,7 +203,8 @@ export class PostgresSharing implements Sharing {
       const { transaction, head } = await this.#tables.lock()
       try {
         await this.#copying(async () => {
-          await this.#advance(head)
+          this.#assertMayAdvance(head)
+          await this.#replica.advance(head, transaction)
           await task(transaction, head)
         })
         if (transaction.isOpen) await transaction.end('ROLLBACK')
@@ -218,18 +222,49 @@ export class PostgresSharing implements Sharing {
       this.#nextHead = undefined
       const before = this.#copy.label?.id
       const head = await this.#tables.head()
-      const isReached = () => head.id === before || head.id === this.#copy.label?.id
-      if (isReached()) return head
-      await this.#copying(async () => isReached() || this.#advance(await this.#tables.head()))
+      if (head.id !== before) await this.#follow(head, before)
       return head
     }))
   }
 
-  async #advance(head: Head): Promise<void> {
+  /**
+   * Brings the copy at least to `head` without the lock. This server's own turns may advance it meanwhile.
+   * @param before the copy's last commit from before `head` was read
+   */
+  async #follow(head: Head, before: string | undefined): Promise<void> {
+    const copy = this.#copy
+    const isReached = (): boolean => {
+      const { id, position = 0 } = copy.label ?? {}
+      // A copy that was ahead all along shows that the database has gone back.
+      const hasPassed = id !== before && position > head.position && !this.#replica.needsRebuild
+      return id === head.id || hasPassed
+    }
+    while (!isReached()) {
+      // The head is often a commit of this server, which is just being written to the copy.
+      const from = await this.#copying(async () => copy.label)
+      if (isReached()) return
+      const { database } = this.#tables
+      const commits = await this.#tables.commitsAt(from?.position ?? 0, head.position, database)
+      await this.#copying(async () => {
+        if (copy.label?.id !== from?.id) return
+        this.#assertMayAdvance(head)
+        await this.#replica.applyLogged(commits)
+      })
+    }
+  }
+
+  #assertMayAdvance(head: Head): void {
     // End the links first, so that they send nothing from the next holder's run.
     if (this.#lease.isLost(head)) throw new Error('another server has taken over')
     if (this.#replica.needsRebuild) throw new Astray()
-    await this.#replica.advance(head)
+  }
+
+  /** Keeps this server from taking the lock meanwhile, since a rebuild asks for connections while it changes the copy. */
+  #rebuild(): Promise<void> {
+    const { signal } = this.#closing
+    return this.#locking(() =>
+      this.#copying(async () => this.#replica.rebuild(await this.#tables.head(), signal)),
+    )
   }
 
   async #poll(): Promise<void> {
@@ -246,8 +281,7 @@ export class PostgresSharing implements Sharing {
   async #look(): Promise<boolean> {
     if (this.#replica.needsRebuild) {
       if (!this.trouble) this.#fail(new Astray())
-      const { signal } = this.#closing
-      await this.#copying(async () => this.#replica.rebuild(await this.#tables.head(), signal))
+      await this.#rebuild()
     }
     if (performance.now() - this.#checkedMs > SETTINGS_MS) {
       this.risks = await checkSettings(this.#tables.database)

@@ -3,7 +3,15 @@ import { pack, readTuple, unpack } from '../../../core/codec.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import { CLOCK_KEY } from '../../../store/layout.ts'
 import type { StoreStep } from '../../../store/store-engine.ts'
-import { type Connection, Database, DURABLY, literal, type Queryable } from '../database.ts'
+import {
+  type Connection,
+  Database,
+  DURABLY,
+  literal,
+  LOCK_TIMED_OUT,
+  type Queryable,
+} from '../database.ts'
+import { codeOf } from '../primary.ts'
 import { assertFit, unfitReason } from '../settings.ts'
 import type { StoreSettings } from './options.ts'
 import { opOf, type Row, rowsOf } from './rows.ts'
@@ -89,12 +97,23 @@ const APPEND = `${WRITE}, older_clock AS (
   UPDATE skerry.stores SET position = $9, id = $7, beat = beat + ($11 <> '' AND holder = $11)::int
   WHERE store = $1 AND position = $5 AND id = $6 RETURNING id`
 
-// A backend that waits for replicas is not stuck, and has another kind of wait.
-const END_STUCK = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-  WHERE backend_xid = (SELECT xmax ${headWhere('store = $1')})
-  AND wait_event_type = 'Client' AND state_change < now() - $2 * interval '1 ms'`
+/** Finds the backend that holds the lock of a store. */
+const holderWhere = (own: string): string =>
+  `FROM pg_stat_activity WHERE backend_xid = (SELECT xmax ${headWhere(own)})`
 
-/** The statements on the rows of one store. */
+/** How long a backend has waited for its client. One that waits for replicas is not stuck, and has another kind of wait. */
+const SILENT_MS = `CASE WHEN wait_event_type = 'Client'
+  THEN 1000 * extract(epoch FROM clock_timestamp() - state_change) ELSE 0 END`
+
+/** Without the permission to end a backend, the wait for the lock times out and reports it. */
+const endStuck = (own: string, leaseMs: number): string => `DO $$ BEGIN
+    PERFORM pg_terminate_backend(pid) ${holderWhere(own)} AND ${SILENT_MS} >= ${leaseMs};
+  EXCEPTION WHEN insufficient_privilege THEN NULL; END $$`
+
+/**
+ * The statements on the rows of one store. Those that may run under its lock take their connection as a parameter.
+ * The others ask the pool for one, so the holder of the lock must not wait for them.
+ */
 export class Tables {
   readonly database: Database
   readonly #settings: StoreSettings
@@ -172,21 +191,40 @@ export class Tables {
     return row && opOf(row.item).value
   }
 
-  /** Begins a transaction that has the store to itself. Ends that of a server which has been silent for a lease. */
+  /**
+   * Begins a transaction that has the store to itself. Ends that of a server which has been silent for a lease.
+   * The wait is cut into attempts, since a pooler may have no second connection from which to watch that server.
+   */
   async lock(): Promise<{ transaction: Connection; head: Head }> {
-    const { name, leaseMs } = this.#settings
+    const { leaseMs, timeoutMs } = this.#settings
+    const untilMs = performance.now() + timeoutMs
+    const leastMs = Math.ceil(leaseMs / 10)
+    let prepare = `SET LOCAL lock_timeout = ${leastMs}`
+    for (;;) {
+      try {
+        return await this.#tryLock(prepare)
+      } catch (error) {
+        const leftMs = Math.ceil(untilMs - performance.now())
+        if (codeOf(error) !== LOCK_TIMED_OUT || leftMs <= 0) throw error
+        // Each attempt queues anew, so it waits until the holder can have been silent for a lease.
+        const waitMs = `greatest(${leastMs}, ${leaseMs} - (SELECT ${SILENT_MS} ${holderWhere(this.#own)}))`
+        prepare = `${endStuck(this.#own, leaseMs)};
+          SELECT set_config('lock_timeout', least(${leftMs}, ${waitMs})::int::text, true)`
+      }
+    }
+  }
+
+  /** @param prepare the statements that limit the wait for the lock */
+  async #tryLock(prepare: string): Promise<{ transaction: Connection; head: Head }> {
     const transaction = await this.database.connect()
-    // If this fails, the wait for the lock times out and reports it.
-    const endStuck = () => this.database.query(END_STUCK, [name, leaseMs]).catch(() => undefined)
-    const timer = setInterval(() => void endStuck(), leaseMs / 10)
     try {
-      const sql = `${this.#begin}; ${selectHead(this.database)} ${headWhere(this.#own)} FOR UPDATE`
-      return { transaction, head: this.#checked(await transaction.query(sql)) }
+      const rows = await transaction.query<HeadRow>(`${this.#begin}; ${prepare};
+        WITH head AS (${selectHead(this.database)} ${headWhere(this.#own)} FOR UPDATE)
+        SELECT *, set_config('lock_timeout', '${this.#settings.timeoutMs}', true) FROM head`)
+      return { transaction, head: this.#checked(rows) }
     } catch (error) {
       transaction.destroy()
       throw error
-    } finally {
-      clearInterval(timer)
     }
   }
 
@@ -222,9 +260,9 @@ export class Tables {
   }
 
   /** Reads the next page of the log. It is empty if the log no longer reaches back so far. */
-  async commitsAt(from: number, to: number): Promise<LoggedCommit[]> {
+  async commitsAt(from: number, to: number, via: Queryable): Promise<LoggedCommit[]> {
     type Logged = Mark & { parent: string; items: Uint8Array | null }
-    const rows = await this.database.query<Logged>(`${BY_KEY};
+    const rows = await via.query<Logged>(`${BY_KEY};
       SELECT position::float8, parent, id, items FROM skerry.commits c WHERE ${this.#own}
       AND position >= ${from} AND position < ${Math.min(to, from + PAGE_BYTES)} ORDER BY c.position`)
     return rows.map(({ position, parent, id, items }) => ({
@@ -235,7 +273,7 @@ export class Tables {
   }
 
   /** Tells whether the log has ever ended at `mark`; undefined if it no longer reaches back so far. */
-  async includes({ position, id }: Mark, via: Queryable = this.database) {
+  async includes({ position, id }: Mark, via: Queryable) {
     const [row] = await via.query<{ includes: boolean | null }>(
       `SELECT CASE WHEN position <= $1 THEN id = $2 ELSE (
         SELECT parent = $2 FROM skerry.commits WHERE ${this.#own} AND position <= $1 ORDER BY position DESC LIMIT 1
