@@ -13,6 +13,7 @@ import {
   type Timestamped,
   wholeTimestamp,
 } from '../../core/merge/merge.ts'
+import { deviceOf } from '../../core/write-base.ts'
 import { authorName } from '../entry-store.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS } from '../replication.ts'
 import type { Delivery, Write } from '../store.ts'
@@ -188,8 +189,11 @@ function causalTimestamp(
   }
   // A client delivers in order, so a write of its own is dated later only because this node has moved it.
   const later = stored.from === '' ? writesAfter(hand.stamp) : []
-  const isOwn = ({ author }: Timestamped) =>
-    author.origin === hand.origin && author.via === hand.via
+  // A write under the first id of its outbox also follows the retries that came before it, which have other ids.
+  const isOfClient = (origin: string) =>
+    origin === hand.origin ||
+    (hand.origin === place?.outbox && deviceOf(origin) === deviceOf(hand.origin))
+  const isOwn = ({ author }: Timestamped) => isOfClient(author.origin) && author.via === hand.via
   // A patched entry does not record which node accepted its whole write. A later write of the client here stands for it.
   const precedesOwn = ({ author, stamp }: Timestamped) =>
     author.origin === hand.origin &&

@@ -56,6 +56,21 @@ test('a later write stands above the effects of a call that was retried', async 
   expect((await node.state.get(SEAT))!.data).toEqual({ note: 'later' })
 })
 
+test('a later write stands above one that was retried with its call', async () => {
+  const book: Action<unknown> = { run: () => [{ op: 'set', path: SEAT, data: { note: 'new' } }] }
+  const booking = broken(book)
+  const node = await runningNode({ actions: { 'book/*': booking.action } })
+  const device = tablet({ keep })
+  const client = await device.start()
+  await runAction(client, 'book/*', book, {})
+  await client.patch(SEAT, { note: 'first' })
+  await device.visit(node)
+  await (await device.start()).patch(SEAT, { note: 'second' })
+  booking.fix()
+  await device.visit(node)
+  expect((await node.state.get(SEAT))!.data).toEqual({ note: 'second' })
+})
+
 test('a call that has run amid a backlog is not sent again', async () => {
   const pay = patching({ isPaid: true })
   const node = await runningNode({ actions: { 'pay/*': pay } })
@@ -69,9 +84,9 @@ test('a call that has run amid a backlog is not sent again', async () => {
   }
   const device = tablet({ keep, WebSocket: Recording })
   const client = await device.start()
-  // The second builds on the first, and so has a message of its own.
   const { path } = await runAction(client, 'pay/*', pay, {})
-  await runAction(client, 'pay/*', pay, {})
+  // This is too long to share a message.
+  await client.set('notes/1', 'x'.repeat(200_000))
   await (await device.visit(node)).close()
   await device.visit(node)
   expect(deliveries.map((text) => text.includes(path))).toEqual([true, false])
