@@ -5,11 +5,18 @@ import { MAX_BATCH_WRITES } from '../core/protocol/requests.ts'
 import type { CountQuery, ListQuery } from '../core/query/options.ts'
 import type { Reads } from '../core/reads.ts'
 import type { TypedReads, Without } from '../core/typed.ts'
+import { serializable } from '../core/value.ts'
 import type { Client } from './client.ts'
-import { DEVICE_READS, type DeviceReads } from './find.ts'
+import { type DeviceReads, type Guess, QUEUE_CALL, type QueueCall, targetFor } from './find.ts'
 import { ClientError, clientError } from './error.ts'
 import type { ActionWrite, MisspeltIn } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
+
+/** The time for which the guesses of calls may hold up a write. */
+const MAX_GUESS_MS = 1000
+
+/** The time that all guesses of a client have taken so far. */
+const guessedMs = new WeakMap<object, number>()
 
 /** A schema of zod, valibot or another library that follows Standard Schema, or else a JSON Schema. */
 type ArgsSchema<Args, Parsed> =
@@ -79,7 +86,7 @@ export function defineAction<Paths = unknown>() {
 
 /**
  * Calls an action of the node. An offline client first runs it on its own copy, and shows those writes until the node
- * has decided. If the action throws there, nothing is sent.
+ * has decided. If the action throws there, nothing is sent. The call takes its place among the client's writes at once.
  * @param glob where the call is stored, such as `book/*`
  * @throws SKERRY_ACTION_REFUSED, SKERRY_ACTION_FAILED, the action's own error, and what a push throws
  */
@@ -89,27 +96,42 @@ export async function runAction<Args, Paths, Parsed = Args>(
   action: Action<Args, Paths, Parsed>,
   args: NoInfer<Args>,
 ): Promise<Written> {
-  const untyped = client as Client & { readonly [DEVICE_READS]?: DeviceReads }
+  const untyped = client as Client & { readonly [QUEUE_CALL]?: QueueCall }
   if (!glob.endsWith('/*') || isGlob(parentOf(glob)))
     throw clientError('CLIENT_OPTION_INVALID', 'glob', "use a glob with one *, such as 'book/*'")
   // The node gets the arguments as JSON, and the caller may change its objects.
   const json = jsonText(args ?? null)
-  const device = untyped[DEVICE_READS]
-  let guess: Draft[] = []
-  if (device) {
-    const user = client.currentUser()
-    const parsed = parseArguments(action.schema, JSON.parse(json))
-    await device.opened()
-    guess = await guessOf(untyped, device, (read) => {
-      const principal = client.sync.state.principal || undefined
-      const call = { parent: parentOf(glob), principal, refuse }
-      return (action as Action<unknown>).run(read, parsed, call)
-    })
-    if (user.state === 'ended') throw clientError('USER_CHANGED')
-  }
   const call: Draft = { op: 'push', path: CALL_MARK + glob, data: JSON.parse(json) }
-  const written = (await untyped.batch([call, ...guess]))[0]!
+  const guess: Guess = async (device) => {
+    const parsed = await parseArguments(action.schema, JSON.parse(json))
+    const principal = client.sync.state.principal || undefined
+    const about = { parent: parentOf(glob), principal, refuse }
+    return guessOf(device, (read) => (action as Action<unknown>).run(read, parsed, about))
+  }
+  const written = (
+    await (untyped[QUEUE_CALL]?.(call, limited(guess, client)) ?? untyped.batch([call]))
+  )[0]!
   return { ...written, path: unmarked(written.path) ?? written.path }
+}
+
+/** Gives up on a guess once it and those that it waits for have taken too long. */
+function limited(guess: Guess, client: object): Guess {
+  const getTotalMs = () => guessedMs.get(client) ?? 0
+  const lateMs = getTotalMs() + MAX_GUESS_MS
+  return async (device) => {
+    const { after, monotonicMs } = device.platform
+    const startMs = monotonicMs()
+    let cancel!: () => void
+    const late = new Promise<Draft[]>((resolve) => {
+      cancel = after(Math.max(lateMs - getTotalMs(), 0), () => resolve([]))
+    })
+    try {
+      return await Promise.race([guess(device), late])
+    } finally {
+      cancel()
+      guessedMs.set(client, getTotalMs() + monotonicMs() - startMs)
+    }
+  }
 }
 
 function refuse(why: string): never {
@@ -117,8 +139,11 @@ function refuse(why: string): never {
 }
 
 /** Only the node can check a JSON Schema. */
-function parseArguments(schema: ArgsSchema<unknown, unknown> | undefined, args: unknown): unknown {
-  const outcome = schema?.['~standard']?.validate(args) as Outcome | undefined
+async function parseArguments(
+  schema: ArgsSchema<unknown, unknown> | undefined,
+  args: unknown,
+): Promise<unknown> {
+  const outcome = await schema?.['~standard']?.validate(args)
   const issues = outcome?.issues
   // A JSON Schema that zod has made has `~standard` too, but the node does not apply its defaults.
   if (!issues?.[0])
@@ -134,15 +159,14 @@ function parseArguments(schema: ArgsSchema<unknown, unknown> | undefined, args: 
 
 /** Runs an action on the device. If that lacks anything that the action reads, only the node can judge the call. */
 async function guessOf(
-  client: Client,
   device: DeviceReads,
   run: (read: Reads) => Returned<Draft>,
 ): Promise<Draft[]> {
   let lacksData = false
-  async function whole<T extends object>(reading: Promise<T>): Promise<T> {
+  async function whole<T extends object>(ask: () => Promise<T | undefined> | false): Promise<T> {
     try {
-      const found = await reading
-      if ('complete' in found && found.complete === false)
+      const found = await ask()
+      if (!found || ('complete' in found && found.complete === false))
         throw clientError('OFFLINE', 'the action needs data that is not on this device')
       return found
     } catch (error) {
@@ -150,10 +174,17 @@ async function guessOf(
       throw error
     }
   }
+  async function find(path: string, options?: ListQuery) {
+    const found = await device.find(targetFor(path, options))
+    found?.forEach(serializable)
+    return found
+  }
+  // The node reports a `get` of a glob, and a `list` of a path.
   const read = {
-    get: async (path: string) => (await whole(device.entry(path)))[0] ?? null,
-    list: (glob: string, options?: ListQuery) => whole(client.list<unknown>(glob, options)),
-    count: (glob: string, options?: CountQuery) => whole(client.count(glob, options)),
+    get: async (path: string) => (await whole(() => !isGlob(path) && find(path)))[0] ?? null,
+    list: (glob: string, options?: ListQuery) => whole(() => isGlob(glob) && find(glob, options)),
+    count: (glob: string, options?: CountQuery) =>
+      whole(() => device.count(targetFor(glob, { ...options, count: true }))),
   } as Reads
   try {
     const writes = await run(read)

@@ -26,7 +26,7 @@ import { type Entry, timestampOf } from './entry.ts'
 import { blocksConnection, type ClientError, clientError, errorIn, refuseMistake } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
-import { answerIn, targetFor, DEVICE_READS, type DeviceReads } from './find.ts'
+import { answerIn, targetFor, type Guess, QUEUE_CALL, type QueueCall } from './find.ts'
 import { Identity, NO_TOKEN, type UserChange, type UserHandle, type UserScope } from './identity.ts'
 import {
   type Addresses,
@@ -156,15 +156,12 @@ export class Client {
       scope: () => this.#scope(),
       isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
     })
-    const deviceReads: DeviceReads | undefined = this.#offline && {
-      opened: () => this.#offline!.whenOpen(this.#scope()),
-      entry: (path) => this.#read('get', path),
-    }
+    const queueCall: QueueCall | undefined = this.#offline && this.#queueCall.bind(this)
     // A proxy that binds the client's methods may not do so for a fixed property.
     Object.defineProperties(this, {
       [OPEN_CHANNEL]: { value: this.#openChannel.bind(this), configurable: true },
       [SAVE_AT_UNLOAD]: { value: this.#offline?.saveAtUnload, configurable: true },
-      [DEVICE_READS]: { value: deviceReads, configurable: true },
+      [QUEUE_CALL]: { value: queueCall, configurable: true },
     })
     this.#connection = new Connection(resolved, {
       identity,
@@ -613,6 +610,23 @@ export class Client {
   #ask(scope: UserScope, fields: string): Promise<string> {
     this.#assertOpen()
     return this.#requests.ask(scope, fields, true)
+  }
+
+  #queueCall(call: Draft, guess: Guess): Promise<Written[]> {
+    const scope = this.#scope()
+    this.#placeholders.assertAllowed([call])
+    const send = (drafts: readonly Draft[]) => sendWrites(this.#requests, scope, drafts, {})
+    const checked: Guess = async (device) => {
+      const find = async (target: string) => {
+        const found = await device.find(target)
+        if (found && scope.state === 'current') this.#placeholders.read(found)
+        return found
+      }
+      const writes = await guess({ ...device, find })
+      this.#placeholders.assertAllowed(writes)
+      return writes
+    }
+    return this.#offline!.writeCall(scope, call, checked, send)
   }
 
   async #write(draft: Draft, options?: WriteOptions): Promise<Written> {

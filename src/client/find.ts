@@ -3,11 +3,13 @@ import { optionsMistake } from '../core/mistakes/arguments.ts'
 import { cursorMistake } from '../core/mistakes/cursor.ts'
 import { isGlob } from '../core/path.ts'
 import { timeMistake } from '../core/query/milliseconds.ts'
-import { type Found, type Source, withSource } from '../core/query/options.ts'
+import { type Count, type Found, type Source, withSource } from '../core/query/options.ts'
 import { patternOf, targetOf } from '../core/query/target.ts'
 import { readValue, type StateEntry } from '../core/value.ts'
 import { clientError, refuseMistake } from './error.ts'
 import type { Entry } from './entry.ts'
+import type { Platform } from './platform.ts'
+import type { Draft, Written } from './writes.ts'
 
 /**
  * Encodes a path or glob and its query options as one string, the target of a read or watch.
@@ -41,12 +43,18 @@ export function answerIn(target: string, json: string): Found<StateEntry> {
   return withSource([readValue(target, entries) ?? []].flat(), ...about)
 }
 
-/** The key of an offline client's {@link DeviceReads}. It is no part of the client's type, and works across bundles. */
-export const DEVICE_READS = Symbol.for('skerry.deviceReads')
+/** The key of an offline client's {@link QueueCall}. It is no part of the client's type, and works across bundles. */
+export const QUEUE_CALL = Symbol.for('skerry.queueCall')
 
+/** Takes a place among the client's writes at once, and queues the call there with its guess. */
+export type QueueCall = (call: Draft, guess: Guess) => Promise<Written[]>
+
+export type Guess = (device: DeviceReads) => Promise<Draft[]>
+
+/** Reads that never ask the node. They resolve to undefined if the device has no current answer. */
 export interface DeviceReads {
-  /** Resolves once the user's storage is open, and the sync state names them. */
-  opened(): Promise<void>
+  readonly platform: Platform
   /** Reads a path as a list of at most one entry. Unlike `get`, that tells a missing entry from an unknown one. */
-  entry(path: string): Promise<Found<Entry>>
+  find(target: string): Promise<Found<Entry> | undefined>
+  count(target: string): Promise<Count | undefined>
 }

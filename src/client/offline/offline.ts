@@ -9,6 +9,7 @@ import { snapshotOf } from '../../core/value.ts'
 import type { Entry } from '../entry.ts'
 import { blocksConnection, type ClientError, clientError } from '../error.ts'
 import type { Content } from '../files/content.ts'
+import type { Guess } from '../find.ts'
 import type { UserScope } from '../identity.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import { delivered, type Undone } from '../status.ts'
@@ -29,6 +30,8 @@ import type { EraseOptions } from './session/user-storage.ts'
 import type { KeptTarget } from './storage/schema.ts'
 import { Timer } from './timer.ts'
 
+type Send = (drafts: readonly Draft[]) => Promise<Written[]>
+
 /**
  * A client's reads and writes in offline mode. It keeps them in the order of their calls, while the {@link Device} that
  * does the work is loaded on demand. `README.md` explains the states.
@@ -44,7 +47,7 @@ export class Offline {
   #greeting: Hello | undefined
   /** Resolves once reads show all writes so far. */
   #queued: Promise<unknown> | undefined
-  /** Resolves once the last write with a condition has ended. */
+  /** Resolves once the last write with a condition has ended, and the last call has its guess. */
   #checked: Promise<unknown> | undefined
   /** Resolves once all calls of `keep` so far have ended. */
   #keeping: Promise<void> | undefined
@@ -102,11 +105,6 @@ export class Offline {
   lost(): void {
     this.#greeting = undefined
     this.#device?.disconnect()
-  }
-
-  async whenOpen(scope: UserScope): Promise<void> {
-    if (scope.identified) await scope.identified
-    await this.#withSession(() => undefined)
   }
 
   /** Reads a path, glob or query. The node is asked first, unless it is out of reach or the entries are kept. */
@@ -169,19 +167,48 @@ export class Offline {
     scope: UserScope,
     drafts: readonly Draft[],
     { commit }: WriteOptions,
-    send: (drafts: readonly Draft[]) => Promise<Written[]>,
+    send: Send,
   ): Promise<Written[]> {
-    const json = batchJson(drafts)
-    assertSendable(json)
+    const copies = sendableCopies(drafts)
     if (commit !== undefined) {
       const why = 'it needs a client without the option offline'
       throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
     }
-    // The outbox gets a copy, since the caller may change its objects.
-    const copies = (JSON.parse(json) as Draft[]).map((copy, at) => ({
-      ...copy,
-      form: drafts[at]!.form,
-    }))
+    return this.#writeInTurn(scope, this.#checked, () => copies, send)
+  }
+
+  /** Like {@link Offline.write}, for the call of an action. Its guess sees the earlier writes, and later ones wait for it. */
+  writeCall(scope: UserScope, call: Draft, guess: Guess, send: Send): Promise<Written[]> {
+    let drafts: readonly Draft[]
+    const guessed = Promise.all([this.#checked, this.#queued]).then(async () => {
+      if (scope.identified) await scope.identified
+      await this.#withSession(() => undefined)
+      const writes = await guess({
+        platform: this.#host.platform,
+        find: (target) =>
+          this.#answerLocally(
+            target,
+            (replica) => replica.answer(target, false),
+            (replica) => replica.findEarly(target),
+          ),
+        count: (target) => this.#answerLocally(target, (replica) => replica.count(target)),
+      })
+      drafts = sendableCopies([call, ...writes])
+      // The guess may have the data of the next user.
+      if (scope.state === 'ended') throw clientError('USER_CHANGED')
+    })
+    const written = this.#writeInTurn(scope, guessed, () => drafts, send)
+    this.#checked = guessed.catch(() => undefined)
+    return written
+  }
+
+  /** Takes a place among the writes at once, and fills it once `turn` has resolved. */
+  async #writeInTurn(
+    scope: UserScope,
+    turn: Promise<unknown> | undefined,
+    getDrafts: () => readonly Draft[],
+    send: Send,
+  ): Promise<Written[]> {
     let queued!: () => void
     const [before, own] = [this.#queued, new Promise<void>((resolve) => (queued = resolve))]
     const all: Promise<unknown> = own.then(async () => {
@@ -190,7 +217,8 @@ export class Offline {
     })
     this.#queued = all
     try {
-      await this.#checked
+      await turn
+      const copies = getDrafts()
       const written = await this.#storeWork(scope, async (session) =>
         session.isDurable ? session.write(copies, queued) : undefined,
       )
@@ -201,10 +229,7 @@ export class Offline {
   }
 
   /** Resolves once reads show the result. */
-  async #writeDirectly(
-    drafts: readonly Draft[],
-    send: (drafts: readonly Draft[]) => Promise<Written[]>,
-  ): Promise<Written[]> {
+  async #writeDirectly(drafts: readonly Draft[], send: Send): Promise<Written[]> {
     this.#assertReachable()
     // Only an outbox has a use for the guess that follows the call of an action.
     const sent = unmarked(drafts[0]!.path) === undefined ? drafts : drafts.slice(0, 1)
@@ -402,12 +427,7 @@ export class Offline {
     const host = this.#host
     const reconnected = this.#retryKey()
     await this.#queued
-    const isLocal = (replica: Replica) =>
-      !(host.isConnected() || host.isReauthenticating?.()) || replica.keeps(target)
-    const known = await this.#withSession(async ({ replica }) => {
-      if (!isLocal(replica)) return undefined
-      return (await early?.(replica)) ?? replica.whenLoaded(() => local(replica, false))
-    })
+    const known = await this.#answerLocally(target, (replica) => local(replica, false), early)
     if (known) return known
     if (reconnected) await reconnected
     try {
@@ -423,7 +443,28 @@ export class Offline {
     throw clientError('OFFLINE', `'${patternOf(target)}' is not fully stored on this device`)
   }
 
+  /** Resolves to undefined if the device lacks the answer, or a connected node may have a newer one. */
+  #answerLocally<T>(
+    target: string,
+    local: (replica: Replica) => T | undefined,
+    early?: (replica: Replica) => Promise<T | undefined> | undefined,
+  ): Promise<T | undefined> {
+    const host = this.#host
+    return this.#withSession(async ({ replica }) => {
+      if ((host.isConnected() || host.isReauthenticating?.()) && !replica.keeps(target))
+        return undefined
+      return (await early?.(replica)) ?? replica.whenLoaded(() => local(replica))
+    })
+  }
+
   #failed(error: unknown): void {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
   }
+}
+
+/** The outbox gets copies, since the caller may change its objects. */
+function sendableCopies(drafts: readonly Draft[]): Draft[] {
+  const json = batchJson(drafts)
+  assertSendable(json)
+  return (JSON.parse(json) as Draft[]).map((copy, at) => ({ ...copy, form: drafts[at]!.form }))
 }

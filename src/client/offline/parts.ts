@@ -1,9 +1,18 @@
+import { unmarked } from '../../core/action.ts'
 import type { Refusal } from '../error.ts'
 import type { PendingWrite } from '../writes.ts'
 
 export interface ShownWrite extends PendingWrite {
   /** The node's error, if it refused this write. A refused write is shown only if it would create an entry, or patches one that would. */
   readonly refused?: Refusal
+  /** Set on the parts of a call. */
+  readonly isGuess?: true
+}
+
+/** One write in the `data` of a batch. */
+export interface StoredPart extends Pick<PendingWrite, 'kind' | 'path' | 'data'> {
+  /** For a call and each `set` of its guess: whether the device has shown an entry there before. 0.8.0 stored none. */
+  readonly replaces?: boolean
 }
 
 /** A change of the outbox, with batches split into their parts. All lists are in the order of the timestamps. */
@@ -21,11 +30,13 @@ export type ShownChange =
  */
 export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
-  return (write.data as PendingWrite[]).map(({ kind, path, data }, at, { length }) => {
+  const guess = unmarked(write.path) !== undefined && { isGuess: true }
+  return (write.data as StoredPart[]).map(({ kind, path, data }, at, { length }) => {
     const seen = write.seen && { seen: write.seen.slice(at, at + 1) }
     const base = write.base && { base: write.base.slice(at, at + 1) }
     return {
       ...write,
+      ...guess,
       ...seen,
       ...base,
       kind,

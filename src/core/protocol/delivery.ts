@@ -60,19 +60,20 @@ export function deliveredJson(write: DeliveredWrite): string {
  * answered by itself. The node recognises a repeat, so a client sends a write again until it has the answer.
  * @param client the secret id of the outbox; a new one for writes that were refused or restamped
  * @param writes up to 100, each made by {@link deliveredJson}
+ * @param stops true to have the node stop at the first call with an error, and leave the rest unanswered
  */
-export function deliverRequest(client: string, writes: readonly string[]): string {
-  return `"op":"deliver","client":"${client}","data":[${writes.join()}]`
+export function deliverRequest(client: string, writes: readonly string[], stops = false): string {
+  return `"op":"deliver","client":"${client}",${stops ? '"stops":true,' : ''}"data":[${writes.join()}]`
 }
 
 /**
- * The node's answer to one delivered write, with an outcome or an error. The result of `deliver` lists one for each.
- * An answer may also have `conflicts`: a report or null for each part of the write.
+ * The node's answer to one delivered write, with an outcome or an error. The result of `deliver` lists one for each,
+ * up to where it has stopped. An answer may also have `conflicts`: a report or null for each part of the write.
  */
 export interface DeliveredAnswer {
   /** `overruled` if a newer version stays; `known` for a repeat. */
   readonly outcome?: 'written' | 'overruled' | 'known' | undefined
-  /** True if newer writes have overruled a part of it. */
+  /** True if newer writes have overruled a part of it, or with `ran` an addition of the action. */
   readonly partly?: boolean
   /** With `overruled`, for a marked call: its action has run, now or before, and the device's guess was ignored. */
   readonly ran?: boolean

@@ -19,7 +19,7 @@ import type { Subscription } from '../../state/live/subscription.ts'
 import type { Kept } from '../../state/state.ts'
 import {
   type ClientWrite,
-  type DeliveryItem,
+  deliverAllowed,
   readDelivery,
   resultsJson,
 } from '../../state/writes/client-write.ts'
@@ -183,7 +183,7 @@ export class ShopSession {
     const state = this.#shop.node.state!
     if (op === 'ping' && path === 'time') this.#clock.measured(request.version === 'steps')
     if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
-    if (op === 'deliver') return this.#deliver(request.client!, splitFields(text).get('data')!)
+    if (op === 'deliver') return this.#deliver(request, splitFields(text).get('data')!)
     const permissions = this.#shop.conditionsOf(this.#user, 'read', path)
     const anyOf = permissions.length > 0 ? permissions.map(({ scope }) => scope) : undefined
     const range = { where: optionsIn(target, invalidRange)?.where, anyOf }
@@ -221,7 +221,7 @@ export class ShopSession {
     return 'null'
   }
 
-  async #deliver(client: string, json: string): Promise<string> {
+  async #deliver({ client, stops }: Request, json: string): Promise<string> {
     const [shop, name] = [this.#shop, this.#user]
     const conditions = (verb: DataVerb, path: string) => shop.conditionsOf(name, verb, path)
     const may = (verb: DataVerb, path: string) =>
@@ -230,19 +230,18 @@ export class ShopSession {
         ? shop.readableBy(name).some((glob) => covers(glob, path))
         : shop.mayWrite(name, path))
     const by = { name, authenticated: true, may, conditions }
-    const items = readDelivery(json, by)
+    const items = readDelivery(json, by, stops)
     for (const { path, data } of items.flat()) shop.onDelivery(name, path, data)
-    const isAllowed = (item: DeliveryItem) =>
+    const refusals = items.map((item) =>
       [item].flat().every(({ path }) => shop.mayWrite(name, path))
-    const allowed = items.filter(isAllowed)
-    const conflicts = new Map<ClientWrite, string>()
-    const delivered = await shop.node.state!.deliver(client, allowed, this.#connection, conflicts)
-    const refusal = () => skerryError('FORBIDDEN', name, 'write', 'that path')
-    return resultsJson(
-      items.map((item) => (allowed.includes(item) ? delivered.shift()! : refusal())),
-      items,
-      conflicts,
+        ? undefined
+        : skerryError('FORBIDDEN', name, 'write', 'that path'),
     )
+    const conflicts = new Map<ClientWrite, string>()
+    const results = await deliverAllowed(items, refusals, (allowed) =>
+      shop.node.state!.deliver(client!, allowed, this.#connection, conflicts),
+    )
+    return resultsJson(results, items, conflicts)
   }
 }
 
@@ -252,5 +251,6 @@ interface Request {
   readonly path?: string
   readonly version?: string
   readonly client?: string
+  readonly stops?: boolean
   readonly data?: Question[]
 }

@@ -10,6 +10,8 @@ export interface ClientWrite extends ReceivedWrite {
   readonly by?: Writer | undefined
   /** True if the client has marked it as the call of an action. */
   readonly isMarked?: boolean
+  /** True if its delivery ends here, should it be a call that gets an error. Clients of 0.8.0 need every answer. */
+  readonly stops?: boolean
   /** Set for a recovered copy. It is overruled unless the entry still has the timestamp `over`, or is still missing. */
   readonly recovered?: {
     readonly created: bigint
@@ -59,10 +61,36 @@ export function withCause(error: SkerryError, { needsEntry }: ClientWrite): Sker
  * Parses the writes and batches that an offline client has sent, and gives each its writer.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
-export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
+export function readDelivery(json: string, by?: Writer, stops = false): DeliveryItem[] {
   const items = deliveryIn(json).map(withoutGuess)
-  for (const write of items.flat()) Object.assign(write, { by })
+  for (const write of items.flat()) Object.assign(write, { by, stops })
   return items
+}
+
+/**
+ * Delivers the items that their user may write, and returns the results in the order of all items. They end at a call
+ * that stops the delivery.
+ * @param refusals for each item, the error if its user lacks a permission
+ */
+export async function deliverAllowed(
+  items: readonly DeliveryItem[],
+  refusals: readonly (SkerryError | undefined)[],
+  deliver: (allowed: DeliveryItem[]) => Promise<DeliveryResult[]>,
+): Promise<DeliveryResult[]> {
+  const stop = items.findIndex(
+    (item, at) => refusals[at] && !Array.isArray(item) && item.isMarked && item.stops,
+  )
+  const reached = stop < 0 ? items : items.slice(0, stop + 1)
+  const allowed = reached.filter((_item, at) => !refusals[at])
+  const delivered = await deliver(allowed)
+  const results: DeliveryResult[] = []
+  let next = 0
+  for (const refusal of refusals.slice(0, reached.length)) {
+    const result = refusal ?? delivered[next++]
+    if (result === undefined) break
+    results.push(result)
+  }
+  return results
 }
 
 /** Reduces a marked call to one write. The rest of its batch is only the device's guess of what the action writes. */

@@ -201,18 +201,19 @@ test('a refusal takes the guess away with all that builds on it, and only a retr
   expect(refusedOf(client)).toEqual([])
 })
 
-test("the undo of a refused call leaves a colleague's work alone, and a patch of another field arrives", async () => {
+test("a direct undo of a refused call leaves a colleague's work alone, and a patch of another field arrives", async () => {
   const { node, ada, bob } = await cinema()
   await runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })
   const client = await ada.start()
-  for (const isPaid of [true, false]) await runAction(client, 'pay/*', pay, { seat: 'a', isPaid })
+  await runAction(client, 'pay/*', pay, { seat: 'a', isPaid: true })
+  await client.patch('seats/a', { isPaid: false })
   await client.patch('seats/a', { note: 'late' })
   await runAction(bob, 'pay/*', pay, { seat: 'a', isPaid: true })
   const back = await ada.visit(node)
   expect((await node.state.get('seats/a'))!.data).toEqual({ by: 'ada', isPaid: true, note: 'late' })
-  expect(refusedOf(back)).toHaveLength(2)
+  expect(refusedOf(back)).toEqual(['pay: it is so already', 'seats: it is so already'])
   await back.sync.dismiss('pay/*', 'refused')
-  expect(refusedOf(back)).toEqual([])
+  expect(refusedOf(back)).toEqual(['seats: it is so already'])
 })
 
 test("a delete by glob after a refused call leaves a colleague's work alone", async () => {

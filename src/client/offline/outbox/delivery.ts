@@ -1,13 +1,17 @@
+import type { Hello } from '../../../core/protocol/greeting.ts'
 import { bytesIn, type PendingWrite } from '../../writes.ts'
 import { byTimestamp, partsOf, withoutBase } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
-import { Guesses } from './guesses.ts'
+import { isCall } from './guesses.ts'
 import type { Outgoing } from './outbox-store.ts'
 import { writeJson } from '../node-requests.ts'
 import { withLock } from '../tabs.ts'
 
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
+
+/** The same for the message after one that the node has stopped. If it refuses call after call, each is sent in vain. */
+const MAX_DELIVERED_AFTER_STOP = 16
 
 /** Size limit of one message of offline writes. Small messages lose little progress if a slow connection drops. */
 const MAX_DELIVERY_BYTES = 128 * 1024
@@ -23,17 +27,18 @@ export interface Delivery {
 
 /**
  * Splits the pending writes into messages for the server. Each write names the timestamp of the write queued before it,
- * so that the server can tell whether it has missed one. A write never shares a message with a call that it builds on.
- * @param principal the user who delivers them
+ * so that the server can tell whether it has missed one. Nothing may pass a call that gets an error, so a call ends its
+ * message unless the node stops there by itself.
  */
 export function* deliveriesOf(
   { client: own, writes, refused }: Outgoing,
-  principal?: string,
+  { principal, stops }: Partial<Pick<Hello, 'principal' | 'stops'>> = {},
+  hasStopped = false,
 ): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
   const previous = new Map<string, bigint>()
   const setPaths = new Set<string>()
-  let guesses = new Guesses<true>()
+  let most = hasStopped ? MAX_DELIVERED_AFTER_STOP : MAX_DELIVERED
   let delivery: Delivery | undefined
   let [bytes, count] = [0, 0]
   for (const write of [...held, ...writes].sort(byTimestamp)) {
@@ -58,14 +63,15 @@ export function* deliveriesOf(
     const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]
-    const isFull = count > MAX_DELIVERED || bytes > MAX_DELIVERY_BYTES
-    if (delivery?.client !== client || isFull || guesses.baseOf(write)) {
-      if (delivery !== undefined) yield delivery
+    const isFull = count > most || bytes > MAX_DELIVERY_BYTES
+    if (delivery?.client !== client || isFull || (!stops && isCall(delivery.writes.at(-1)!))) {
+      if (delivery !== undefined) {
+        yield delivery
+        most = MAX_DELIVERED
+      }
       delivery = { client, writes: [], texts: [] }
-      guesses = new Guesses()
       ;[bytes, count] = size
     }
-    guesses.add(write, true)
     delivery.writes.push(write)
     delivery.texts.push(text)
   }

@@ -2,10 +2,13 @@ import { MAX_WRITE_SERIAL } from '../../../core/hlc.ts'
 import { isGlob, patternFault } from '../../../core/path.ts'
 import { ClientError, clientError } from '../../error.ts'
 import { type Draft, isCheckedPatch, type PendingWrite } from '../../writes.ts'
+import type { StoredPart } from '../parts.ts'
 import type { ClientRecord } from '../storage/schema.ts'
 
 /** The nodes' limit on the writes of one batch. */
 const MAX_BATCH_WRITES = 1000
+
+export type QueuedDraft = Draft & Pick<StoredPart, 'replaces'>
 
 /**
  * Validates writes before they are queued, since an invalid one would block the outbox.
@@ -30,15 +33,21 @@ export function assertDrafts(drafts: readonly Draft[]): void {
 }
 
 /** Turns requested writes into one pending write or batch, with consecutive timestamps starting at `first`. */
-export function timestamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
-  const parts = drafts.map(({ op, path, data }, at) => {
-    if (op !== 'push') return { kind: op, path, data }
+export function timestamped(
+  drafts: readonly QueuedDraft[],
+  first: bigint,
+  client: string,
+): PendingWrite {
+  const parts = drafts.map(({ op, path, data, replaces }, at) => {
+    const mark = replaces !== undefined && { replaces }
+    if (op !== 'push') return { kind: op, path, data, ...mark }
     // Like a node's indexes: sortable by time, and unique to this client.
     const index = (first + BigInt(at)).toString(16).padStart(16, '0') + client.slice(0, 8)
-    return { kind: 'set' as const, path: path.replace('*', index), data }
+    return { kind: 'set' as const, path: path.replace('*', index), data, ...mark }
   })
   const checks = drafts.some(isCheckedPatch) && { checked: true as const }
-  const write = { ...parts[0]!, ...checks, stamp: first + BigInt(parts.length - 1) }
+  const { kind, path, data } = parts[0]!
+  const write = { kind, path, data, ...checks, stamp: first + BigInt(parts.length - 1) }
   return parts.length === 1 ? write : { ...write, kind: 'batch', data: parts }
 }
 

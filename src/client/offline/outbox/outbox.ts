@@ -8,7 +8,6 @@ import type { Broadcast, Platform } from '../../platform.ts'
 import { delivered } from '../../status.ts'
 import type {
   ConflictingWrite,
-  Draft,
   OverruledWrite,
   PendingWrite,
   RefusedWrite,
@@ -20,7 +19,7 @@ import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../part
 import type { ClientRecord, ConflictRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
-import { assertDrafts, timestamped, withSeen } from './draft.ts'
+import { assertDrafts, type QueuedDraft, timestamped, withSeen } from './draft.ts'
 import { asCalled, isCall, isFinal, isGuessDropped, isShared } from './guesses.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes, refusedOutcome } from './outcomes.ts'
@@ -179,7 +178,7 @@ export class Outbox {
    * @throws SKERRY_CLIENT_OUTBOX_FULL, SKERRY_STORAGE_FAILED, or the node's refusal
    */
   async write(
-    drafts: readonly Draft[],
+    drafts: readonly QueuedDraft[],
     queued?: () => void,
     read: readonly (bigint | undefined)[] = [],
     base: readonly (string | null)[] = [],
@@ -398,7 +397,7 @@ export class Outbox {
   }
 
   async #append(
-    drafts: readonly Draft[],
+    drafts: readonly QueuedDraft[],
     read: readonly (bigint | undefined)[],
     base: readonly (string | null)[],
   ): Promise<PendingWrite> {

@@ -41,13 +41,15 @@ export function settlementOf(
   }
   const { settled, written, refused, overruled, outcomes } = verdict
   for (const [at, write] of writes.entries()) {
+    // The node has stopped at a call. The rest stays pending.
+    if (at === results.length && refused.length > 0) break
     const { outcome, error, partly = false, waiting, ran } = results[at] ?? {}
     if (error === undefined) {
       if (outcome === undefined)
         throw clientError('ANSWER_INVALID', 'a delivery was not answered in full')
       settled.push(write)
       if (outcome !== 'overruled') written.add(write)
-      if (ran) outcomes.set(write.stamp, 'written')
+      if (ran && !partly) outcomes.set(write.stamp, 'written')
       else if (partly || outcome === 'overruled') overruled.push({ write, partly })
       else outcomes.set(write.stamp, outcome)
     } else if (isTransient(error)) return { ...verdict, transient: error }

@@ -94,7 +94,7 @@ export class Overlay {
     // A first addition changes how the earlier patches are shown.
     if (before.length === 0 || isGlob(path) || (isAddition(write) && !hasAdditions))
       return this.#replace(new Map([[path, writes]]))
-    const version = this.#applied(this.get(path), write, hasAdditions)
+    const version = this.#applied(this.get(path), write, hasAdditions, writes.some(isShownGuess))
     this.#writes.set(path, writes)
     this.#shown.set(path, version)
     if (hasAdditions) this.#counted.set(path, version)
@@ -138,14 +138,25 @@ export class Overlay {
     const isUnclear = first && version?.data && timestampOf(version) >= first.stamp
     const counted = isUnclear && this.#counted.get(path)
     if (counted && counted.pending) version = counted
-    for (const write of writes) version = this.#applied(version, write, first !== undefined)
+    let isAfterGuess = false
+    for (const write of writes) {
+      isAfterGuess ||= isShownGuess(write)
+      version = this.#applied(version, write, first !== undefined, isAfterGuess)
+    }
     if (first) this.#counted.set(path, version)
     return version
   }
 
-  #applied(version: Version | undefined, write: ShownWrite, hasAdditions: boolean) {
+  #applied(
+    version: Version | undefined,
+    write: ShownWrite,
+    hasAdditions: boolean,
+    isAfterGuess: boolean,
+  ) {
+    const seen = afterSeen(write)
+    const dated = isAfterGuess && !hasAdditions ? above(version, seen) : seen
     const raw =
-      written(version, afterSeen(write), '', this.#table.nowMs()) ??
+      written(version, dated, '', this.#table.nowMs()) ??
       (hasAdditions ? undefined : patched(version, write))
     const patch = write.kind === 'set' ? undefined : write.data
     const next = raw && (this.#translator?.translate(raw, patch) ?? raw)
@@ -166,6 +177,16 @@ function afterSeen(write: ShownWrite): ShownWrite {
   // The node may date an addition earlier, and it would then show twice.
   if (write.kind === 'add' || BigInt(read) < write.stamp) return write
   return { ...write, stamp: BigInt(read) + BigInt(serial) }
+}
+
+/** The node dates the effects of a call by its present, and puts the device's later writes above them. */
+function above(version: Version | undefined, write: ShownWrite): ShownWrite {
+  const least = version ? timestampOf(version) + 1n : 0n
+  return write.stamp < least ? { ...write, stamp: least } : write
+}
+
+function isShownGuess({ isGuess, refused }: ShownWrite): boolean {
+  return isGuess === true && refused === undefined
 }
 
 function byPath(writes: readonly ShownWrite[]): Map<string, ShownWrite[]> {

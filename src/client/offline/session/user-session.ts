@@ -1,3 +1,4 @@
+import { unmarked } from '../../../core/action.ts'
 import { EVERYTHING, matches } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { serial } from '../../../core/serial.ts'
@@ -37,6 +38,7 @@ import { removeHiddenConflicts } from './hidden-conflicts.ts'
 import type { Move } from './reserved-work.ts'
 import type { UserStorage } from './user-storage.ts'
 import { basesOf } from './write-bases.ts'
+import type { QueuedDraft } from '../outbox/draft.ts'
 import { asCalled, isFinal, isShared } from '../outbox/guesses.ts'
 
 /** The pause before a new connection, after the entries could not be checked with a node that has gone back. */
@@ -315,12 +317,13 @@ export class UserSession {
     const writeOver = (table: EntryTable) => {
       const read = paths.map((path) => table.get(path)).map((each) => each && timestampOf(each))
       this.#checkPatches(drafts, table)
+      const marked = this.#markReplacements(drafts, table)
       this.#storing.add(drafts)
       const shown = () => {
         this.#storing.delete(drafts)
         queued()
       }
-      return outbox.write(drafts, shown, read, basesOf(drafts, table, outbox))
+      return outbox.write(marked, shown, read, basesOf(drafts, table, outbox))
     }
     if (!replica.isLoading && this.#delayed.size === 0) return writeOver(replica.table)
     const done = this.#inOrder(async () => {
@@ -335,17 +338,33 @@ export class UserSession {
 
   /** Refuses mistaken patches at their call. Where the device can't tell an entry's data, the node does later. */
   #checkPatches(drafts: readonly Draft[], table: EntryTable): void {
-    const { replica, outbox } = this
     for (const [at, draft] of drafts.entries()) {
       if (!isCheckedPatch(draft)) continue
-      const pending = replica.isLoading ? outbox.writes.flatMap(partsOf) : []
-      const isChanging = [pending, ...this.#storing, drafts.slice(0, at)].some((writes) =>
-        writes.some(({ path }) => matches(path, draft.path)),
-      )
-      const version = replica.isLoading ? table.get(draft.path) : replica.shownAt(draft.path)
-      const stored: unknown = version?.data && !isChanging ? JSON.parse(version.data) : undefined
-      refuseMistake(patchMistake(draft.data, stored))
+      const data = this.#dataBefore(drafts, at, table)
+      refuseMistake(patchMistake(draft.data, data && JSON.parse(data)))
     }
+  }
+
+  /** Notes in a call which parts of its guess create no entry. */
+  #markReplacements(drafts: readonly Draft[], table: EntryTable): readonly QueuedDraft[] {
+    if (unmarked(drafts[0]!.path) === undefined) return drafts
+    return drafts.map((draft, at) =>
+      at === 0 || draft.op === 'set'
+        ? { ...draft, replaces: this.#dataBefore(drafts, at, table) !== undefined }
+        : draft,
+    )
+  }
+
+  /** Returns the data that one of the drafts will change; undefined if there is none, or the device can't tell. */
+  #dataBefore(drafts: readonly Draft[], at: number, table: EntryTable): string | undefined {
+    const { replica, outbox } = this
+    const { path } = drafts[at]!
+    const pending = replica.isLoading ? outbox.writes.flatMap(partsOf) : []
+    const isChanging = [pending, ...this.#storing, drafts.slice(0, at)].some((writes) =>
+      writes.some((write) => matches(write.path, path)),
+    )
+    const version = replica.isLoading ? table.get(path) : replica.shownAt(path)
+    return isChanging ? undefined : (version?.data ?? undefined)
   }
 
   /** Starts syncing. Resolves once the refused writes that a new connection tries again are pending. */
