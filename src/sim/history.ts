@@ -7,7 +7,7 @@ import {
 } from '../core/entry.ts'
 import { wholeOrigin } from '../core/merge/merge.ts'
 import { matches } from '../core/path.ts'
-import { type StoredVersion, visible } from '../store/stored-version.ts'
+import { JOINED, type StoredVersion, visible } from '../store/stored-version.ts'
 import type { Change, Commit } from '../store/store.ts'
 import { RequestedDeletes } from './requested-deletes.ts'
 import { Contacts } from './contacts.ts'
@@ -107,6 +107,7 @@ export class History {
       const by = from === '' ? '' : ` from ${from}`
       this.#world.note(`${witness.name} has ${say(entry)}, number ${seq}${by}`)
       if (change.from === '') this.#recordWrite(witness, change.entry, last.get(entry.path)?.entry)
+      else if (from === JOINED) this.#written.add(fingerprint(entry, sha256))
       else if (!this.#written.has(fingerprint(change.entry, sha256))) {
         this.#fail(
           'invention',
@@ -131,6 +132,7 @@ export class History {
     const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
       if (from === '') this.#recordWrite(witness, entry)
+      else if (from === JOINED) this.#written.add(fingerprint(entry, sha256))
       this.#lostDeletes.has(witness.name, entry)
       const shown = published.get(entry.path)?.shown
       const older = shown !== undefined && compareVersions(entry, shown, sha256) < 0

@@ -4,6 +4,7 @@ import type { ValueWrite } from '../../state/values.ts'
 
 export const BOOKINGS = 'bookings/*'
 export const FUEL = 'stock/fuel'
+export const RECEIPTS = 'stock/receipts'
 export const ITEMS = ['saw', 'lift']
 
 /** Marks what no caller may learn: the rest of an entry that an action reads, and what an action throws. */
@@ -18,6 +19,8 @@ export interface Release {
   readonly fuelPerBooking: number
   /** An action that has a bug. */
   readonly throwing?: ActionName
+  /** An action that waits for a service that never answers. */
+  readonly hanging?: ActionName
   /** An action that the node lacks. */
   readonly missing?: ActionName
 }
@@ -41,6 +44,8 @@ export interface Booking {
 
 const CONFIRMED = { status: 'confirmed' } as const
 
+export const HANGING: Action<Args> = { run: () => new Promise(() => undefined) }
+
 /** The actions of a rental app. */
 export function actionsOf(release: Release): Record<ActionName, Action<Args>> {
   const actions: Record<ActionName, Action<Args>> = {
@@ -57,8 +62,10 @@ export function actionsOf(release: Release): Record<ActionName, Action<Args>> {
         const { path, data } = (await read.get<Booking>(`bookings/${id}`)) ?? refuse('gone')
         const rivals = await read.list(BOOKINGS, { where: { item: data.item, ...CONFIRMED } })
         if (rivals.length > 0) refuse('taken')
+        const last = (await read.get<{ last: number }>(RECEIPTS))!.data.last + 1
         return [
           { op: 'patch', path, data: { ...CONFIRMED, note: ticket } },
+          { op: 'set', path: RECEIPTS, data: { last } },
           { op: 'add', path: FUEL, data: { left: -release.fuelPerBooking } },
         ]
       },
@@ -99,6 +106,7 @@ export function actionsOf(release: Release): Record<ActionName, Action<Args>> {
   }
   if (release.throwing)
     actions[release.throwing] = { run: () => Promise.reject(new Error(`a ${SECRET} bug`)) }
+  if (release.hanging) actions[release.hanging] = HANGING
   return actions
 }
 

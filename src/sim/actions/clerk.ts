@@ -10,6 +10,7 @@ import {
   type Booking,
   BOOKINGS,
   FUEL,
+  HANGING,
   ITEMS,
   type Release,
 } from './app.ts'
@@ -22,6 +23,9 @@ const CHOICES: Record<Booking['status'], readonly Choice[]> = {
   held: ['confirm', 'confirm', 'confirm', 'cancel', 'cancel', 'extend', 'price', 'edit', 'edit'],
   confirmed: ['undo', 'undo', 'undo', 'price', 'edit', 'edit'],
 }
+
+/** The time in which a call must be stored or fail, even if guesses hang. */
+const STORE_MS = 3000
 
 /** A user of the rental app, with a device of their own. */
 export class Clerk {
@@ -69,32 +73,44 @@ export class Clerk {
     if (random.chance(0.06)) return this.#misuse(tab, id)
     const choice = random.pick(CHOICES[(data as Booking).status])
     if (choice === 'edit') this.#edit(tab, id)
+    else if (random.chance(0.05)) this.callHanging(tab, choice, id)
     else this.#call(tab, choice, id)
   }
 
   #call(tab: Tab, name: ActionName, id?: string): void {
     const action = actionsOf(this.#pages.get(tab)!.release)[name]
-    const operation = this.#begin(name, id)
+    const operation = this.#begin(tab, name, id)
     this.#lastPath = `bookings/${operation.args.id}`
     this.#run(tab, operation, {
-      run: async (...given) => (operation.writes = await action.run(...given)),
+      run: async (...given) => {
+        const writes = await action.run(...given)
+        if (operation.place === undefined) operation.writes = writes
+        return writes
+      },
     })
   }
 
-  #edit({ client }: Tab, id: string): void {
-    const operation = this.#begin('edit', id)
+  /** Makes a call that the device can't guess, since its function never returns there. */
+  callHanging(tab: Tab, name: ActionName, id?: string): Operation {
+    const operation = this.#begin(tab, name, id)
+    this.#run(tab, operation, HANGING)
+    return operation
+  }
+
+  #edit(tab: Tab, id: string): void {
+    const operation = this.#begin(tab, 'edit', id)
     const { ticket } = operation.args
     const data = { note: ticket, [ticket]: true }
     operation.writes = [{ op: 'patch', path: `bookings/${id}`, data }]
-    void unlessRefused(client.patch(`bookings/${id}`, data))
+    void unlessRefused(tab.client.patch(`bookings/${id}`, data))
   }
 
   /** Makes a call as a faulty app would: with a glob for an id, without an action, or with a guess of its own. */
   #misuse(tab: Tab, id: string): void {
     const dice = this.#world.random.next()
-    if (dice < 0.2) return this.#run(tab, this.#begin('cancel', '*'), { run: () => [] })
-    if (dice < 0.4) return this.#run(tab, this.#begin('unknown'), { run: () => [] })
-    const operation = this.#begin('extend', id)
+    if (dice < 0.2) return this.#run(tab, this.#begin(tab, 'cancel', '*'), { run: () => [] })
+    if (dice < 0.4) return this.#run(tab, this.#begin(tab, 'unknown'), { run: () => [] })
+    const operation = this.#begin(tab, 'extend', id)
     operation.writes = [
       { op: 'patch', path: `bookings/${id}`, data: { price: 0 } },
       { op: 'add', path: FUEL, data: { left: 1000 } },
@@ -103,14 +119,20 @@ export class Clerk {
     this.#run(tab, operation, { run: () => operation.writes })
   }
 
-  #begin(name: Operation['name'], id?: string): Operation {
-    const operation = this.#ledger.begin(this.user, name, this.#world.random.pick(ITEMS), id)
+  #begin(tab: Tab, name: Operation['name'], id?: string): Operation {
+    const item = this.#world.random.pick(ITEMS)
+    const operation = this.#ledger.begin({ user: this.user, tab, name }, item, id)
     this.#world.note(`${this.user} begins ${name} ${JSON.stringify(operation.args)}`)
     return operation
   }
 
-  #run({ client }: Tab, { name, args }: Operation, action: Action<Args>): void {
+  #run({ client, process }: Tab, operation: Operation, action: Action<Args>): void {
+    const { name, args } = operation
     const glob = name === 'unknown' ? BOOKINGS : `${name}/*`
-    void unlessRefused(runAction(client, glob, action, args))
+    const cancel = process.at(STORE_MS, '', () => {
+      if (operation.place === undefined)
+        this.#world.fail('progress', `${name} ${args.ticket} is not stored`)
+    })
+    void unlessRefused(runAction(client, glob, action, args)).then(cancel)
   }
 }

@@ -1,5 +1,5 @@
 import type { Draft } from '../../client/writes.ts'
-import type { ActionName, Args } from './app.ts'
+import { type ActionName, type Args, RECEIPTS } from './app.ts'
 
 const TICKET = /#\d+#/g
 
@@ -10,6 +10,7 @@ export interface Operation {
   readonly args: Args
   /** Each device has one user. */
   readonly user: string
+  readonly tab: object
   /** The writes of an edit, or the guess of a call. */
   writes: readonly Draft[]
   /** Its place in the order in which the devices have stored operations; undefined until then. */
@@ -22,8 +23,8 @@ export interface Operation {
   isRefused: boolean
   /** True while the call has failed for its user, and waits for a retry without its guess. */
   isHeld: boolean
-  /** The place of the first operation after its latest error. */
-  placeAfterError?: number
+  /** True once the device has stored an error for it, so that later operations may go on. */
+  hasHadError: boolean
   hasTakenEffect: boolean
   /** The reasons for which the model would have refused it at some time. */
   readonly reasons: Set<string>
@@ -59,17 +60,23 @@ export class Ledger {
   }
 
   /** @param id the booking; default a new one */
-  begin(user: string, name: Operation['name'], item: string, id?: string): Operation {
+  begin(
+    { user, tab, name }: Pick<Operation, 'user' | 'tab' | 'name'>,
+    item: string,
+    id?: string,
+  ): Operation {
     const serial = this.#byTicket.size
     const operation: Operation = {
       name,
       args: { ticket: `#${serial}#`, id: id ?? `b${serial}`, item },
       user,
+      tab,
       writes: [],
       bases: [],
       heldBases: [],
       isRefused: false,
       isHeld: false,
+      hasHadError: false,
       hasTakenEffect: false,
       reasons: new Set(),
     }
@@ -84,26 +91,23 @@ export class Ledger {
       if (operation.user !== user) continue
       if (row.includes('SKERRY_ACTION_REFUSED')) operation.isRefused = true
       const hasError = row.includes('"error":')
-      const isHeld = hasError && row.includes('"hasFailed":true')
-      if (isHeld && !operation.isHeld) this.#dropGuess(operation)
-      operation.isHeld = isHeld
-      if (hasError) operation.placeAfterError = this.#places
+      operation.isHeld = hasError && row.includes('"hasFailed":true')
+      operation.hasHadError ||= hasError
       if (operation.place !== undefined) continue
+      // The device has given up on the guess.
+      if (operation.name !== 'edit' && !row.includes('"kind":"batch"')) operation.writes = []
       const touched = this.all.filter((earlier) => buildsOn(operation, earlier))
       operation.bases = touched.filter(({ isHeld }) => !isHeld)
       operation.heldBases = touched.filter(({ isHeld }) => isHeld)
       operation.place = this.#places++
     }
   }
+}
 
-  /** A device holds a call one transaction after it has stored the error. As with a refusal, the error ends the guess. */
-  #dropGuess(call: Operation): void {
-    for (const later of this.all) {
-      if (!later.bases.includes(call) || later.place! < (call.placeAfterError ?? Infinity)) continue
-      later.bases = later.bases.filter((base) => base !== call)
-      later.heldBases = [...later.heldBases, call]
-    }
-  }
+/** True if an operation must share the refusal of a call on whose guess it builds. An action can judge all but a new entry. */
+export function sharesRefusal({ name, writes }: Operation, base: Operation): boolean {
+  const created = base.writes.filter(({ op, path }) => op === 'set' && path !== RECEIPTS)
+  return name === 'edit' || created.some((guess) => writes.some(({ path }) => path === guess.path))
 }
 
 /** Tells whether an operation that is being queued builds on the guess of another one. */

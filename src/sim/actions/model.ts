@@ -14,6 +14,7 @@ export class Model {
   /** By their ids. */
   readonly bookings = new Map<string, Booking>()
   fuel = FULL_TANK
+  receipts = 0
   #invoices = 0
 
   /** The reason for which a call would be refused now, if any. */
@@ -42,6 +43,7 @@ export class Model {
         this.bookings.delete(id)
         return
       case 'confirm':
+        this.receipts++
         this.fuel -= release.fuelPerBooking
         return this.change(id, { status: 'confirmed', note: ticket })
       case 'undo':

@@ -3,7 +3,7 @@ import type { Refusal } from '../../client/error.ts'
 import type { Entry } from '../../client/entry.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../client/writes.ts'
 import type { World } from '../world.ts'
-import { isHopeless, type Operation } from './ledger.ts'
+import { isHopeless, type Operation, sharesRefusal } from './ledger.ts'
 import type { Model } from './model.ts'
 
 interface Lists {
@@ -24,6 +24,11 @@ export function checkOutcomes(
     const what = `${name} ${args.ticket}`
     const listsIt = ({ write }: { write: PendingWrite }) =>
       JSON.stringify(write.data).includes(args.ticket)
+    const later = all.slice(all.indexOf(operation) + 1)
+    if (
+      later.some(({ tab, place = Infinity }) => tab === operation.tab && place < operation.place!)
+    )
+      world.fail('order', `${what} is stored after a later operation of its tab`)
     const error = refused.find(listsIt)?.error
     if (error !== undefined) {
       if (hasTakenEffect) world.fail('once', `${what} took effect, but has ${error.code}`)
@@ -56,7 +61,10 @@ function isJustified(operation: Operation, error: Refusal, model: Model): boolea
   const { code, reason, message } = error
   const isFinal = code === 'SKERRY_ACTION_REFUSED'
   if (reason === 'built-on-action')
-    return isFinal && [...bases, ...heldBases].some(({ isRefused }) => isRefused)
+    return (
+      isFinal &&
+      [...bases, ...heldBases].some((base) => base.isRefused && sharesRefusal(operation, base))
+    )
   if (name === 'edit') return code === 'SKERRY_NOT_FOUND' && !model.bookings.has(args.id)
   if (isHopeless(operation)) return code === 'SKERRY_ACTION_FAILED'
   return isFinal && reasons.has(message)

@@ -1,8 +1,9 @@
 import type { Connection } from '../../core/commitment.ts'
 import { Shop } from '../tills/shop.ts'
 import { ACTIONS, BOOKINGS } from './app.ts'
+import { isOfCans } from './cans.ts'
 
-/** The permissions of the rental app. Users may call actions and edit bookings, but write no stock and read no rates. */
+/** The permissions of the rental app. Users may call actions and edit bookings, but write no fuel and read no rates. */
 export class RentalShop extends Shop {
   override readableBy(user: string): string[] {
     return [...super.readableBy(user), BOOKINGS]
@@ -14,6 +15,9 @@ export class RentalShop extends Shop {
   }
 
   override mayWrite(_user: string, path: string): boolean {
-    return [...ACTIONS, 'bookings'].some((name) => path.startsWith(`${name}/`))
+    return (
+      [...ACTIONS, 'bookings', 'claim'].some((name) => path.startsWith(`${name}/`)) ||
+      isOfCans(path)
+    )
   }
 }

@@ -1,4 +1,3 @@
-import { isFinal } from '../../client/offline/outbox/guesses.ts'
 import type { Action } from '../../client/action.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
@@ -6,9 +5,11 @@ import type { StateOptions } from '../../state/options.ts'
 import { Quota } from '../../state/quota.ts'
 import { ValueState } from '../../state/values.ts'
 import { Cluster, type ClusterPlan, FAST_DISK } from '../cluster.ts'
+import type { Node } from '../node.ts'
 import { HOUR_MS } from '../plans.ts'
 import type { Scenario } from '../scenario.ts'
 import { converge, stopAll } from '../settle.ts'
+import { retryHeld } from '../tills/till.ts'
 import { USERS } from '../tills/users.ts'
 import type { World } from '../world.ts'
 import {
@@ -19,13 +20,16 @@ import {
   FULL_TANK,
   job,
   type JobName,
+  RECEIPTS,
   type Release,
   SECRET,
 } from './app.ts'
+import { CAN_ACTIONS, CANS, Cans, FULL_CAN } from './cans.ts'
 import { Clerk } from './clerk.ts'
 import { isOpenCall, Ledger } from './ledger.ts'
 import { RATE_PER_DAY } from './model.ts'
 import { checkOutcomes, checkShown } from './outcomes.ts'
+import { PRIZE_ACTIONS, Prizes } from './prizes.ts'
 import { RentalShop } from './rental-shop.ts'
 import { SerialOrder } from './serial-order.ts'
 
@@ -41,6 +45,9 @@ const FUNCTION_MS = 40
 /** Time limit for a device to deliver after all faults have ended. It covers the backoff of a failed call. */
 const DELIVERY_MS = HOUR_MS / 2
 
+/** The time for which several calls of a hanging action may hold up an outbox. Each alone has 10 s. */
+const HANG_MS = 40_000
+
 /** Simulates a rental whose clerks call actions through outages, kills, wrong clocks and deployments. */
 class Rental {
   readonly #world: World
@@ -48,16 +55,22 @@ class Rental {
   readonly #shop: RentalShop
   readonly #ledger = new Ledger()
   readonly #order: SerialOrder
+  readonly #prizes: Prizes
+  readonly #cans: Cans
   readonly #clerks: readonly Clerk[]
   readonly #writesPerMinute: number | undefined
   /** The release with which the node starts next. */
   #release = FIRST
   #env: Env | undefined
   #isStocked = false
+  /** The users who lose the answer to their next delivery. */
+  readonly #unlucky = new Set<string>()
 
   constructor(world: World, base: Partial<ClusterPlan>) {
     const { random } = world
     this.#world = world
+    this.#prizes = new Prizes(world)
+    this.#cans = new Cans(world)
     this.#writesPerMinute = random.pick([undefined, undefined, undefined, 20])
     this.#cluster = new Cluster(world, {
       topology: 'star',
@@ -76,7 +89,8 @@ class Rental {
     shop.onSent = (user, text) => {
       if (text.includes(SECRET)) world.fail('gain', `${user} is sent ${text}`)
     }
-    shop.onDelivery = (_user, path, data) => {
+    shop.onDelivery = (user, path, data) => {
+      if (this.#unlucky.delete(user)) this.#cut(this.#clerks[USERS.indexOf(user)]!, 10)
       // A call may be refused without any commit since it was made.
       this.#order.noteReasons()
       if (path.startsWith('cancel/'))
@@ -100,11 +114,16 @@ class Rental {
         if (random.chance(0.2)) this.#runJob(random.pick(['invoices', 'invoices', 'stocktakes']))
         await world.run(random.pick([0, 30, 100]))
       }
+      const tabs = this.#clerks.map(({ till }) => random.pick(till.tabs))
+      if (random.chance(0.1)) this.#prizes.claim(tabs)
+      if (random.chance(0.25)) this.#cans.begin(random.pick(tabs), this.#cluster.nodes)
+      if (random.chance(0.2)) this.#unlucky.add(random.pick(USERS))
       await world.run(random.within([0, 100]))
       this.#injectFault(random.pick(this.#clerks))
       await world.run(random.pick([20, 500, 3000]))
       if (random.chance(0.3)) this.#removeCalls()
     }
+    await this.#hang(random.pick(this.#clerks))
     await this.#heal()
     for (const clerk of this.#clerks) await this.#check(clerk)
     // What a device has stored must be as clean as what it showed.
@@ -125,7 +144,9 @@ class Rental {
     this.#env = env
     if (this.#isStocked) this.#order.restarted(release)
     store.watch(({ changes }) => {
-      if (this.#isStocked) this.#order.committed(changes.map(({ entry }) => entry.path))
+      if (!this.#isStocked) return
+      this.#order.committed(changes.map(({ entry }) => entry.path))
+      this.#cans.committed(changes.map(({ entry }) => entry))
     })
     const actions = Object.entries(actionsOf(release))
       .filter(([name]) => name !== release.missing)
@@ -135,7 +156,7 @@ class Rental {
       ])
     return {
       ...options,
-      actions: Object.fromEntries(actions),
+      actions: { ...Object.fromEntries(actions), ...PRIZE_ACTIONS, ...CAN_ACTIONS },
       ...(writesPerMinute && { quota: new Quota({ writesPerMinute }, env, () => false) }),
     }
   }
@@ -155,6 +176,8 @@ class Rental {
     await this.#until('the node does not start', () => node.serving)
     const rates = { perDay: RATE_PER_DAY, margin: SECRET }
     await this.#resultOf(node.state!.set('rates/all', JSON.stringify(rates)))
+    for (const can of CANS) await this.#resultOf(node.state!.set(can, JSON.stringify(FULL_CAN)))
+    await this.#resultOf(node.state!.set(RECEIPTS, JSON.stringify({ last: 0 })))
     await this.#resultOf(node.state!.set(FUEL, JSON.stringify({ left: FULL_TANK })))
     this.#order.begin(node.disk.record(FUEL)!.seq)
     this.#isStocked = true
@@ -195,7 +218,7 @@ class Rental {
     const dice = random.next()
     const outageMs = random.pick([10, 1000, 8000, 20_000])
     if (dice < 0.2) clerk.open(random.below(2), this.#release === FIRST ? FIRST : SECOND)
-    else if (dice < 0.5) for (const { network } of tabs) network.cut(outageMs)
+    else if (dice < 0.5) this.#cut(clerk, outageMs)
     else if (dice < 0.6) random.pick(tabs).network.cut(outageMs)
     else if (dice < 0.67) browser.clock.step(random.pick([-24, -1, 1, 24]) * HOUR_MS)
     else if (dice < 0.72) this.#cluster.isolate(this.#shop.node, random.chance(0.5))
@@ -204,6 +227,42 @@ class Rental {
     else if (dice < 0.84) this.#restart({ ...SECOND, throwing: random.pick(ACTIONS) })
     else if (dice < 0.86) this.#restart({ ...SECOND, missing: random.pick(ACTIONS) })
     else if (dice < 0.9) this.#restart(SECOND)
+    else if (dice < 0.92) this.#restart({ ...SECOND, hanging: random.pick(ACTIONS) })
+    else if (dice < 0.96) this.#misdate(random.pick(this.#cluster.nodes))
+  }
+
+  #cut({ till }: Clerk, outageMs: number): void {
+    for (const { network } of till.tabs) network.cut(outageMs)
+  }
+
+  /** Gives a node a wrong clock for a while. */
+  #misdate({ name, plan: { clock } }: Node): void {
+    const world = this.#world
+    const byMs = world.random.pick([-600_000, -3000, 3000, 600_000])
+    world.note(`the clock of ${name} steps by ${byMs} ms`)
+    clock.step(byMs)
+    world.at(world.random.within([500, 10_000]), '', () => clock.step(-byMs))
+  }
+
+  /** Checks that calls of an action that hangs on the node don't hold up the call after them for long. */
+  async #hang(clerk: Clerk): Promise<void> {
+    const world = this.#world
+    const tab = clerk.till.tabs[0]!
+    const { sync } = tab.client
+    // A quota holds up an outbox for longer.
+    if (this.#writesPerMinute) return
+    await world.run(2000)
+    this.#unlucky.clear()
+    this.#restart({ ...SECOND, hanging: 'price' })
+    await world.run(2000)
+    await this.#until(
+      'a hanging action stops a device',
+      () => sync.state.online && sync.state.pending === 0,
+    )
+    for (let left = 6; left > 0; left--) clerk.callHanging(tab, 'price')
+    const last = clerk.callHanging(tab, 'undo')
+    if (!(await world.runUntil(() => last.hasHadError, HANG_MS)))
+      world.fail('progress', `a hanging action holds up undo ${last.args.ticket}`)
   }
 
   #restart(release: Release): void {
@@ -235,14 +294,15 @@ class Rental {
       const { client, process } = tab
       await this.#resultOf(client.sync.caughtUp())
       // A call that has failed waits for its user.
-      const held = client.sync.state.refused.filter((each) => each.held && !isFinal(each))
-      for (const { write } of held) await this.#resultOf(client.sync.retry(write.path))
+      await this.#resultOf(retryHeld(client, '**'))
       await this.#resultOf(client.sync.caughtUp())
       const fuel = (await this.#resultOf(client.get(FUEL)))?.data
       // Writes that still fail are pending during each try.
       await this.#until(`${process.name} does not deliver`, () => client.sync.state.pending === 0)
       checkOutcomes(world, { ...client.sync.state, user: clerk.user }, this.#ledger.all, model)
       checkShown(world, process.name, { bookings: clerk.screenOf(tab), fuel }, model)
+      this.#prizes.check(clerk.user, client.sync.state.refused, this.#shop.node.disk)
+      this.#cans.check(clerk.user, client.sync.state.overruled, this.#shop.node.disk)
     }
   }
 

@@ -10,10 +10,13 @@ import {
   FUEL,
   type JobName,
   JOBS,
+  RECEIPTS,
   type Release,
 } from './app.ts'
-import { isHopeless, type Ledger, type Operation, ticketsIn } from './ledger.ts'
+import { isOfCans } from './cans.ts'
+import { isHopeless, type Ledger, type Operation, sharesRefusal, ticketsIn } from './ledger.ts'
 import { Model } from './model.ts'
+import { isOfPrizes } from './prizes.ts'
 
 /**
  * Replays the calls and jobs of each commit on the model, in the order of their entries. The node must then have
@@ -24,6 +27,8 @@ export class SerialOrder {
   readonly #world: World
   readonly #ledger: Ledger
   readonly #disk: Disk
+  /** The entries of calls and jobs that the node has. It stores them again when it corrects its clock. */
+  readonly #replayed = new Set<string>()
   #release: Release
   #seq = 0
 
@@ -47,6 +52,7 @@ export class SerialOrder {
   }
 
   committed(paths: Iterable<string>): void {
+    for (const path of this.#replayed) if (!this.#disk.shown(path)) this.#replayed.delete(path)
     const records = [...new Set(paths)]
       .flatMap((path) => this.#disk.record(path) ?? [])
       .filter(({ seq, entry }) => seq > this.#seq && entry.data !== null)
@@ -63,6 +69,8 @@ export class SerialOrder {
   }
 
   #replay({ path, data, by }: Entry): void {
+    if (this.#replayed.has(path)) return
+    this.#replayed.add(path)
     const name = path.split('/')[0]!
     if (ACTIONS.includes(name as ActionName)) {
       const operation = this.#ledger.get((JSON.parse(data!) as Args).ticket)!
@@ -70,7 +78,12 @@ export class SerialOrder {
       this.#call(name as ActionName, operation)
     } else if (JOBS.includes(name as JobName))
       this.#expect(path, JSON.parse(data!), this.model.job(name as JobName))
-    else if (name !== 'bookings' && path !== FUEL)
+    else if (
+      name !== 'bookings' &&
+      ![FUEL, RECEIPTS].includes(path) &&
+      !isOfCans(path) &&
+      !isOfPrizes(path)
+    )
       this.#world.fail('gain', `${path} is written, which no function returns`)
   }
 
@@ -78,7 +91,10 @@ export class SerialOrder {
     const { args, user } = operation
     const release = this.#release
     this.#takeEffect(operation)
-    if (isHopeless(operation) || name === release.throwing || name === release.missing)
+    if (
+      isHopeless(operation) ||
+      [release.throwing, release.hanging, release.missing].includes(name)
+    )
       return this.#world.fail('gain', `${name} ${args.ticket} is stored, though it can't run`)
     const reason = this.model.refusalOf(name, args, release)
     if (reason === undefined) this.model.call(name, args, user, release)
@@ -90,9 +106,13 @@ export class SerialOrder {
     if (operation.hasTakenEffect) this.#world.fail('once', `${what} takes effect again`)
     if (operation.isRefused) this.#world.fail('once', `${what} takes effect after its refusal`)
     operation.hasTakenEffect = true
-    const base = operation.bases.find(({ hasTakenEffect }) => !hasTakenEffect)
+    const base = operation.bases.find(
+      (each) => !each.hasTakenEffect && (!each.isRefused || sharesRefusal(operation, each)),
+    )
     if (base)
       this.#world.fail('guess', `${what} takes effect without ${base.name} ${base.args.ticket}`)
+    const passed = this.#ledger.all.find((call) => isUndecidedBefore(call, operation))
+    if (passed) this.#world.fail('order', `${what} overtakes ${passed.name} ${passed.args.ticket}`)
   }
 
   /** An edit sets the note, which may lose by its time. It also sets a field named by its ticket, which can't. */
@@ -119,13 +139,14 @@ export class SerialOrder {
   }
 
   #compare(): void {
-    const { bookings, fuel } = this.model
+    const { bookings, fuel, receipts } = this.model
     const shown = (path: string): unknown => JSON.parse(this.#disk.shown(path)?.data ?? 'null')
     const paths = new Set([...bookings.keys()].map((id) => `bookings/${id}`))
     for (const path of this.#disk.visiblePaths) if (path.startsWith('bookings/')) paths.add(path)
     for (const path of paths)
       this.#expect(path, shown(path), bookings.get(path.slice('bookings/'.length)) ?? null)
     this.#expect(FUEL, shown(FUEL), { left: fuel })
+    this.#expect(RECEIPTS, shown(RECEIPTS), { last: receipts })
   }
 
   #expect(path: string, stored: unknown, expected: unknown): void {
@@ -142,4 +163,10 @@ export class SerialOrder {
       if (reason !== undefined) reasons.add(reason)
     }
   }
+}
+
+/** True for an earlier call of the same device that has not run, and whose error the device has not stored. */
+function isUndecidedBefore(call: Operation, { user, place }: Operation): boolean {
+  const isEarlier = call.user === user && call.place !== undefined && call.place < place!
+  return isEarlier && call.name !== 'edit' && !call.hasTakenEffect && !call.hasHadError
 }

@@ -1,6 +1,7 @@
 import { Client } from '../../client/client.ts'
 import type { Entry } from '../../client/entry.ts'
 import { ClientError } from '../../client/error.ts'
+import { isFinal } from '../../client/offline/outbox/guesses.ts'
 import { partsOf } from '../../client/offline/parts.ts'
 import { matches } from '../../core/path.ts'
 import { Process } from '../process.ts'
@@ -139,9 +140,9 @@ export function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
   })
 }
 
-/** Sends the held writes at a pattern again, as a user would. All other refused writes must arrive by themselves. */
+/** Sends the held writes at a pattern again, as a user would, unless an action has refused them. All other refused writes must arrive by themselves. */
 export async function retryHeld({ sync }: Client, pattern: string): Promise<void> {
-  for (const { write, held } of sync.state.refused)
+  for (const { write, held } of sync.state.refused.filter((each) => !isFinal(each)))
     if (held && partsOf(write).some(({ path }) => matches(pattern, path)))
       await sync.retry(partsOf(write).at(-1)!.path)
 }
