@@ -1,5 +1,6 @@
 import { type ActionCall, CALL_MARK, parentOf, unmarked } from '../core/action.ts'
 import { plainIssues, type StandardIssue } from '../core/issues.ts'
+import { returnedMistake } from '../core/mistakes/returned.ts'
 import { isGlob, pathFault } from '../core/path.ts'
 import { MAX_BATCH_WRITES } from '../core/protocol/requests.ts'
 import type { CountQuery, ListQuery } from '../core/query/options.ts'
@@ -8,7 +9,7 @@ import type { TypedReads, Without } from '../core/typed.ts'
 import { serializable } from '../core/value.ts'
 import type { Client } from './client.ts'
 import { type DeviceReads, type Guess, QUEUE_CALL, type QueueCall, targetFor } from './find.ts'
-import { ClientError, clientError } from './error.ts'
+import { ClientError, clientError, refuseMistake } from './error.ts'
 import type { ActionWrite, MisspeltIn } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
 
@@ -88,7 +89,7 @@ export function defineAction<Paths = unknown>() {
  * Calls an action of the node. An offline client first runs it on its own copy, and shows those writes until the node
  * has decided. If the action throws there, nothing is sent. The call takes its place among the client's writes at once.
  * @param glob where the call is stored, such as `book/*`
- * @throws SKERRY_ACTION_REFUSED, SKERRY_ACTION_FAILED, the action's own error, and what a push throws
+ * @throws SKERRY_ACTION_REFUSED, SKERRY_ACTION_FAILED, SKERRY_CALL_MISTAKEN, the action's own error, and what a push throws
  */
 export async function runAction<Args, Paths, Parsed = Args>(
   client: Pick<Client, 'sync' | 'currentUser'>,
@@ -163,7 +164,10 @@ async function guessOf(
   run: (read: Reads) => Returned<Draft>,
 ): Promise<Draft[]> {
   let lacksData = false
+  let openReads = 0
+  let hasEnded = false
   async function whole<T extends object>(ask: () => Promise<T | undefined> | false): Promise<T> {
+    openReads++
     try {
       const found = await ask()
       if (!found || ('complete' in found && found.complete === false))
@@ -172,6 +176,10 @@ async function guessOf(
     } catch (error) {
       lacksData = true
       throw error
+    } finally {
+      openReads--
+      // As on the node, no code goes on after a read that has outlived its function.
+      if (hasEnded) await new Promise(() => undefined)
     }
   }
   async function find(path: string, options?: ListQuery) {
@@ -188,11 +196,14 @@ async function guessOf(
   } as Reads
   try {
     const writes = await run(read)
+    refuseMistake(returnedMistake(writes, openReads))
     if (lacksData || writes.length >= MAX_BATCH_WRITES || !writes.every(isShowable)) return []
     return writes.map(({ op, path, data }) => ({ op, path, data }))
   } catch (error) {
     if (lacksData) return []
     throw error
+  } finally {
+    hasEnded = true
   }
 }
 

@@ -60,6 +60,7 @@ test('walks through ARCHITECTURE.md follow the imports down, and never turn back
   const names = [
     'An offline write',
     'A write',
+    "An action's call",
     'A link',
     'A subscription',
     'Distributed work',

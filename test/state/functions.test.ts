@@ -64,10 +64,10 @@ async function findFatalRejections(work: () => Promise<unknown>): Promise<unknow
 }
 
 test.for<[string, (read: Reads) => unknown, string]>([
-  ['nothing', () => undefined, 'returned nothing'],
+  ['nothing', () => undefined, 'returned no list'],
   ['one write', () => DONE[0], 'returned one write'],
   ['false', () => false, 'returned no list'],
-  ['lists of writes', () => [DONE], 'item 0'],
+  ['lists of writes', () => [DONE], 'no write'],
   ['promises', (read) => ['a'].map((path) => read.get(path).then(() => DONE[0])), 'Promise.all'],
   ['rejected promises', () => [Promise.reject(new Error('no'))], 'Promise.all'],
   ['before its reads', (read) => (void read.get('a'), DONE), 'before its reads'],

@@ -1,19 +1,21 @@
-const REMEDY = 'it must return a list of writes'
+/**
+ * Finds the mistake in what the function of an action or a transaction has returned.
+ * @param openReads the number of its reads that had not settled by then
+ */
+export function returnedMistake(returned: unknown, openReads: number): string | undefined {
+  const what = describeFault(returned, openReads)
+  return what && `the function has returned ${what}; await each read, and return a list of writes`
+}
 
-/** Finds the mistake in what the function of an action or a transaction has returned. */
-export function returnedMistake(returned: unknown): string | undefined {
-  if (!Array.isArray(returned)) {
-    if (isWrite(returned)) return `the function has returned one write; ${REMEDY}`
-    const what = returned === undefined ? 'nothing' : 'no list'
-    return `the function has returned ${what}; ${REMEDY}, if only an empty one`
+function describeFault(returned: unknown, openReads: number): string | undefined {
+  if (!Array.isArray(returned)) return isWrite(returned) ? 'one write' : 'no list'
+  if (returned.some((each) => each instanceof Promise)) {
+    // Nobody awaits these, and an unhandled rejection would end the process.
+    void Promise.allSettled(returned)
+    return 'promises without Promise.all'
   }
-  const promises = returned.filter((each) => each instanceof Promise)
-  // Nobody awaits these, and an unhandled rejection would end the process.
-  void Promise.allSettled(promises)
-  if (promises.length > 0)
-    return `the function has returned promises; ${REMEDY}, so await them by Promise.all`
-  const item = returned.findIndex((each) => !isWrite(each))
-  return item < 0 ? undefined : `item ${item} of the function's result is no write; ${REMEDY}`
+  if (openReads > 0) return 'before its reads'
+  return returned.every(isWrite) ? undefined : 'an item that is no write'
 }
 
 function isWrite(value: unknown): boolean {

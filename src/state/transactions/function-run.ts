@@ -63,13 +63,9 @@ export class FunctionRun {
     }
     if (this.hasEnded) throw new Error('the transaction has ended')
     this.end()
-    const mistake = returnedMistake(returned)
+    const mistake = returnedMistake(returned, this.#openReads)
     if (this.#failure) throw this.#failure.error
     refuseMistake(mistake)
-    if (this.#openReads > 0)
-      refuseMistake(
-        'the function has returned before its reads; await each, in a loop or by Promise.all instead of forEach',
-      )
     return this.#convert(returned as ValueWrite[], maxCharacters)
   }
 

@@ -71,6 +71,30 @@ test('guesses that hang hold up their calls and later writes for a second in all
   expect(client.sync.state.pending).toBe(4)
 })
 
+const SET = { op: 'set', path: SEAT, data: 1 }
+
+test.for<[string, (...given: Parameters<Action<unknown>['run']>) => unknown]>([
+  ['returned no list', () => undefined],
+  ['returned one write', () => SET],
+  ['returned promises', () => [Promise.resolve(SET)]],
+  [
+    'returned before its reads',
+    (read, _args, { refuse }) => {
+      void read.get(SEAT).then(() => refuse('too late'))
+      return [SET]
+    },
+  ],
+])('a function that has %s fails on the device, and nothing is queued', async ([words, run]) => {
+  const { client } = await scriptedClient({ offline: true })
+  await client.set(SEAT, 0)
+  await expect(runAction(client, 'book/*', { run: run as never }, {})).rejects.toMatchObject({
+    code: 'SKERRY_CALL_MISTAKEN',
+    message: expect.stringContaining(words) as string,
+  })
+  await pass()
+  expect(client.sync.state.pending).toBe(1)
+})
+
 test('an asynchronous schema is awaited', async () => {
   const { client } = await scriptedClient({ offline: true })
   const run = vi.fn<Action<unknown>['run']>(() => [])
