@@ -41,9 +41,6 @@ const PASSIVE_TYPE =
   /^((image|audio|video)\/[\w.-]+|text\/(plain|csv)|application\/pdf)(; ?[\w-]+=[\w.-]+)*$/
 const CHARSET = /;\s*charset="?([\w.-]+)/i
 
-/** The bytes at the beginning of a text by which its encoding is judged. */
-const SNIFFED_BYTES = 64 * 1024
-
 export function fileTarget(path: string, file?: string): string {
   return `${FILES_ROUTE}/${urlPath(path)}${file === undefined ? '' : `?file=${encodeURIComponent(file)}`}`
 }
@@ -81,32 +78,14 @@ function addReferences(data: unknown, found: FileReference[]): void {
   for (const value of Object.values(data)) addReferences(value, found)
 }
 
-/**
- * Returns the media type with which to show a file: none that a browser might run, and for a text with its encoding.
- * @param beginning reads up to that many bytes from the start of the file
- */
-export async function passiveType(
-  type: string,
-  beginning: (bytes: number) => Promise<Uint8Array>,
-): Promise<string> {
+/** Returns the media type with which to show a file: none that a browser might run, and for a text with its charset. */
+export function passiveType(type: string): string {
   const bare = type.split(';')[0]!.trim()
   if (!PASSIVE_TYPE.test(bare)) return UNKNOWN_TYPE
   // Strip a list of codecs, since browsers read the text after a comma as another media type.
   if (!bare.startsWith('text/')) return PASSIVE_TYPE.test(type) ? type : bare
-  // Without a charset, browsers assume a legacy encoding. Allow that only for text that is not UTF-8.
-  const charset = CHARSET.exec(type)?.[1] ?? (isUtf8(await beginning(SNIFFED_BYTES)) && 'utf-8')
-  return charset ? `${bare}; charset=${charset}` : bare
-}
-
-function isUtf8(beginning: Uint8Array): boolean {
-  try {
-    new TextDecoder('utf-8', { fatal: true }).decode(beginning, {
-      stream: beginning.length === SNIFFED_BYTES,
-    })
-    return true
-  } catch {
-    return false
-  }
+  // Without a charset, browsers assume a legacy encoding.
+  return `${bare}; charset=${CHARSET.exec(type)?.[1] ?? 'utf-8'}`
 }
 
 /** Sizes the pieces of a transfer that sends one at a time. Pieces shrink when the connection is congested. */

@@ -71,7 +71,7 @@ export class Transfers {
     const content = await this.#read(path, file)
     // An object URL has the origin of the page, where an opened SVG would run its scripts. A data URL has none.
     if (content.type === SVG) return `data:${SVG};base64,${await toBase64(content)}`
-    const type = await passiveType(content.type, (bytes) => bytesOf(content.slice(0, bytes)))
+    const type = passiveType(content.type)
     if (hasBlobs()) return URL.createObjectURL(contentOf([content], type) as Blob)
     return `data:${type.replaceAll(' ', '')};base64,${await toBase64(content)}`
   }

@@ -1,7 +1,6 @@
 import type { FastifyReply } from 'fastify'
 import { extension } from 'mime-types'
 import { Readable } from 'node:stream'
-import { buffer } from 'node:stream/consumers'
 import parseRange from 'range-parser'
 import { type FileReference, passiveType, SVG, UNKNOWN_TYPE } from '../../../core/file.ts'
 import { logged } from '../../../server/http/ending.ts'
@@ -25,8 +24,7 @@ export async function send(
   const { $file, size, type } = file
   const { headers, method } = reply.request
   const etag = etagOf($file)
-  const beginning = (bytes: number) => buffer(volume.read($file, 0, Math.min(size, bytes)))
-  const served = type === SVG ? SVG : await passiveType(type, beginning)
+  const served = type === SVG ? SVG : passiveType(type)
   const isShown = type !== SVG && /^(image|text)\//.test(served)
   void reply.headers({
     etag,
