@@ -11,10 +11,9 @@ declare class AbortController {
   abort(reason?: unknown): void
 }
 
-// The same holds for decoding text.
-declare class TextDecoder {
-  constructor(encoding: string, options: { fatal: boolean })
-  decode(bytes: Uint8Array, options: { stream: boolean }): string
+// The same holds for encoding text.
+declare class TextEncoder {
+  encode(text: string): Uint8Array
 }
 
 declare function atob(text: string): string

@@ -86,24 +86,8 @@ export function avalanche(value: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-/** Encodes text as UTF-8. A lone surrogate becomes U+FFFD, as in `TextEncoder`. */
-export function utf8(text: string): Uint8Array {
-  const bytes: number[] = []
-  for (const character of text) {
-    const point = character.codePointAt(0)!
-    const code = point >= 0xd800 && point <= 0xdfff ? 0xfffd : point
-    if (code < 0x80) bytes.push(code)
-    else if (code < 0x800) bytes.push(0xc0 | (code >> 6), continuation(code, 0))
-    else if (code < 0x10000) {
-      bytes.push(0xe0 | (code >> 12), continuation(code, 6), continuation(code, 0))
-    } else {
-      bytes.push(0xf0 | (code >> 18), continuation(code, 12))
-      bytes.push(continuation(code, 6), continuation(code, 0))
-    }
-  }
-  return Uint8Array.from(bytes)
-}
+const encoder = new TextEncoder()
 
-function continuation(code: number, shift: number): number {
-  return 0x80 | ((code >> shift) & 0x3f)
+export function utf8(text: string): Uint8Array {
+  return encoder.encode(text)
 }
