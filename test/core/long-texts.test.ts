@@ -5,7 +5,6 @@ import { scanData, scanJson } from '../../src/core/json-scan.ts'
 import { isSameInOrder, stringEnd } from '../../src/core/json.ts'
 import { createServer } from '../../src/index.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
-import { bytesOf } from '../../src/runtime/utf8.ts'
 import { paced } from '../../src/server/http/ending.ts'
 import { sendText } from '../../src/server/rest/compression.ts'
 
@@ -41,14 +40,6 @@ test('a long answer is not encoded for a caller that has gone', async () => {
   const headers = { 'accept-encoding': 'identity' }
   await expect(fetch(`${node.url}/_gone`, { headers })).rejects.toThrow('fetch failed')
   await expect.poll(() => sent.mock.calls.map(([body]) => (body as string).length)).toEqual([0])
-})
-
-test('a text is encoded whole, however little room is tried first', () => {
-  const texts = fc.string({ unit: fc.constantFrom('x', 'é', '€', '😀', '\ud83d') })
-  const check = fc.property(texts, fc.nat(40), (text, room) => {
-    expect(bytesOf(text, room)).toEqual(Buffer.from(text))
-  })
-  fc.assert(check, { numRuns: 300 })
 })
 
 test('a long string is checked as JSON.parse does', () => {

@@ -8,7 +8,6 @@ import { valueEnd } from '../../src/core/json.ts'
 import { fieldsOf, fieldJson } from '../../src/core/query/fields.ts'
 import { keyOf } from '../../src/core/query/key.ts'
 import { fieldOf } from '../../src/core/query/field-name.ts'
-import { textOf } from '../../src/runtime/utf8.ts'
 import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
 import { View } from '../../src/state/live/view.ts'
 import { Timeline } from '../../src/state/reads/timeline.ts'
@@ -73,13 +72,6 @@ test('fields that are read together have the values that a parser finds, also wi
     )
   })
   fc.assert(check, { numRuns: 300 })
-})
-
-test('long bodies are decoded as short ones are', () => {
-  const bytes = Buffer.from(`\ufeff${'aé€😀'.repeat(30_000)}`)
-  for (const body of [bytes, bytes.subarray(0, -1)]) {
-    expect(textOf(body) === body.toString()).toBe(true)
-  }
 })
 
 test('long writes keep their order, lose no patch, and meet their schema', async () => {

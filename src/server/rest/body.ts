@@ -2,7 +2,6 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { isUtf8 } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { textOf } from '../../runtime/utf8.ts'
 
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
@@ -46,7 +45,7 @@ function brokenOff(error: Error): Error {
 export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
   if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
-  return textOf(body)
+  return body.toString()
 }
 
 /** Makes the routes of a scope ignore the content type: every body is checked as JSON and stored verbatim. */

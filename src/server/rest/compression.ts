@@ -3,9 +3,11 @@ import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
 import { constants, createBrotliCompress, createGzip } from 'node:zlib'
 import { nextSlice } from '../../runtime/event-loop.ts'
-import { bytesOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import { SMALL_BYTES } from '../access/capacity.ts'
 import { logged, paced, type Pieces } from '../http/ending.ts'
+
+/** The length from which an answer is encoded once, instead of being measured first and encoded later. */
+const ENCODED_CHARACTERS = 256 * 1024
 
 /** Smaller responses stay uncompressed: compression would cost more than it saves. */
 const COMPRESS_FROM_BYTES = 16 * 1024
@@ -32,7 +34,7 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
     .then<string | Buffer>(() => {
       // Encode nothing for a caller that has disconnected, since its memory is no longer reserved.
       if (reply.raw.destroyed) return ''
-      return text.length < TRANSCODED_BYTES ? text : bytesOf(text)
+      return text.length < ENCODED_CHARACTERS ? text : Buffer.from(text)
     })
     .then((body) => sendLong(reply, body))
   return reply

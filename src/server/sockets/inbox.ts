@@ -2,7 +2,6 @@ import { separated } from '../../core/protocol/joined.ts'
 import { parseRequest } from '../../core/protocol/requests-parser.ts'
 import type { LiveRequest } from '../../core/protocol/requests.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
-import { textOf } from '../../runtime/utf8.ts'
 import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 
 export interface InboxListener {
@@ -70,7 +69,7 @@ export class Inbox {
   #parse(message: Buffer): LiveRequest[] {
     const requests: LiveRequest[] = []
     try {
-      const texts = separated(textOf(message))
+      const texts = separated(message.toString())
       if (texts.length > 1) this.#listener.joined()
       for (const text of texts) {
         requests.push(parseRequest(text))

@@ -11,7 +11,6 @@ import {
 } from '../../core/codec.ts'
 import { type Entry, timestampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
-import { bytesOf, textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { readReplaced, replacedTuple } from '../layout.ts'
 import type { Connection, Row, Value } from './driver.ts'
@@ -19,9 +18,12 @@ import { withChunks, withoutChunks } from './ledgers.ts'
 
 // Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
+/** The size from which data is handled as bytes. Such a buffer is not pooled, so it can move to another thread. */
+const LONG_BYTES = 256 * 1024
+
 /** The columns of a record. Long data is read as bytes, since the driver decodes non-ASCII text slowly. */
 export const VERSION_COLUMNS = `path, versions.created, versions.updated, versions.origin,
-  iif(octet_length(versions.data) < ${TRANSCODED_BYTES}, versions.data, CAST(versions.data AS BLOB)),
+  iif(octet_length(versions.data) < ${LONG_BYTES}, versions.data, CAST(versions.data AS BLOB)),
   seq, source, more, versions.sum, id`
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
@@ -54,7 +56,7 @@ export function versionRow(id: number, path: string, stored: StoredVersion): Row
   const { entry, seq, from, visibleEntry } = stored
   const shown = visibleEntry === undefined ? entry : visibleEntry
   const text = shown?.data ?? null
-  const bytes = text !== null && text.length >= TRANSCODED_BYTES ? bytesOf(text) : null
+  const bytes = text !== null && text.length >= LONG_BYTES ? Buffer.from(text) : null
   const data = bytes ?? wellFormed(text)
   const created = createdOf(stored)
   const updated = shown?.updated ?? 0n
@@ -107,7 +109,9 @@ export function storedVersionOf(row: Row, connection: Connection): StoredVersion
   const isBytes = stored instanceof Uint8Array
   const columns = [path, created, updated, origin, seq, source, isBytes ? '' : stored]
   if (sumOf(columns, isBytes ? stored : null, more) !== Number(sum)) return undefined
-  const data = isBytes ? textOf(stored) : (stored as string | null)
+  const data = isBytes
+    ? Buffer.from(stored.buffer, stored.byteOffset, stored.length).toString()
+    : (stored as string | null)
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held
