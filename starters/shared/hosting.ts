@@ -6,12 +6,9 @@ import { pino } from 'pino'
 import type { Server, ServerOptions } from 'skerry'
 
 // Some editors begin a file with a byte order mark, which Node reads as part of the first name in `.env`.
-for (const [name, value] of Object.entries(process.env)) {
-  if (!name.startsWith('\uFEFF')) continue
-  process.env[name.split('\n').at(-1)!.trim()] ??= value
-  console.warn(
-    'Save .env without a byte order mark, since shells and Caddy misread its first line.',
-  )
+if (Object.keys(process.env).some((name) => name.startsWith('\uFEFF'))) {
+  console.error('Save .env as UTF-8 without a byte order mark, which hides its first setting.')
+  process.exit(1)
 }
 
 /** Returns a variable of the environment. Ends the process if it is missing, or does not match. */

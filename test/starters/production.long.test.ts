@@ -144,12 +144,13 @@ test(
         stderr: expect.stringMatching(`^Set ${name} to `) as string,
       })
     }
-    // The setting behind a byte order mark is read, so the start gets as far as the next one.
     for (const start of ['\uFEFF', '\uFEFF# Settings\r\n']) {
       writeFileSync(`${app.cwd}/marked.env`, `${start}AUTH_SECRET=${'x'.repeat(32)}\r\n`)
       const args = ['--env-file=marked.env', 'build/production.js']
       const starting = promisify(execFile)(process.execPath, args, { cwd: app.cwd, env: {} })
-      await expect(starting).rejects.toMatchObject({ stderr: containing('Set SMTP_URL') })
+      await expect(starting).rejects.toMatchObject({
+        stderr: containing('without a byte order mark'),
+      })
     }
   },
 )
