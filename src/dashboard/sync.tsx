@@ -1,4 +1,4 @@
-import { refusalWords } from '../core/fleet/format.ts'
+import { refusalWords, sizeWords } from '../core/fleet/format.ts'
 import { clockWords, followerWords } from '../features/status/verdict.ts'
 import { counted, spanOf } from '../features/status/format.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
@@ -7,7 +7,7 @@ import { visible } from './json.ts'
 import { hashOf } from './route.ts'
 import { RequestError } from './session.ts'
 import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus } from './status.ts'
-import { bytes, shortMoment } from './time.ts'
+import { shortMoment } from './time.ts'
 import { Traffic } from './traffic.tsx'
 
 export function Sync({ status }: { status: Status }) {
@@ -192,8 +192,8 @@ function Row({ known, link }: RowProps) {
       </td>
       <td>{known && <Lags lags={known.lag} />}</td>
       <td>{link && clockWords(link.clockOffsetMs)}</td>
-      <td>{link && bytes(link.bytesSent)}</td>
-      <td>{link && bytes(link.bytesReceived)}</td>
+      <td>{link && sizeWords(link.bytesSent)}</td>
+      <td>{link && sizeWords(link.bytesReceived)}</td>
     </tr>
   )
 }

@@ -37,9 +37,3 @@ export function clockTime(milliseconds: number): string {
 export function ago(ms: number): string {
   return ms < 60_000 ? 'just now' : `${spanOf(ms, 1)} ago`
 }
-
-export function bytes(count: number): string {
-  if (count < 1000) return `${count} B`
-  if (count < 1_000_000) return `${(count / 1000).toFixed(1)} kB`
-  return `${(count / 1_000_000).toFixed(1)} MB`
-}

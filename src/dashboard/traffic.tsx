@@ -1,9 +1,9 @@
 import { type ComponentChildren, Fragment } from 'preact'
+import { sizeWords } from '../core/fleet/format.ts'
 import { shortIds } from './ids.ts'
 import { visible } from './json.ts'
 import { Panel, Table } from './parts.tsx'
 import type { SyncStatus } from './status.ts'
-import { bytes } from './time.ts'
 
 const HEADS = ['Node and pattern', 'Sent today', 'Received today', 'Yesterday', '7 days', '31 days']
 
@@ -38,13 +38,13 @@ interface RowProps {
 }
 
 function Row({ children, days, ways }: RowProps) {
-  const sum = (counts: readonly number[]) => bytes(counts.reduce((all, one) => all + one, 0))
+  const sum = (counts: readonly number[]) => sizeWords(counts.reduce((all, one) => all + one, 0))
   return (
     <tr>
       <th scope="row">{children}</th>
       <td>{sum(ways.map(({ sent }) => sent))}</td>
       <td>{sum(ways.map(({ received }) => received))}</td>
-      <td>{bytes(days[1] ?? 0)}</td>
+      <td>{sizeWords(days[1] ?? 0)}</td>
       <td>{sum(days.slice(0, 7))}</td>
       <td>{sum(days)}</td>
     </tr>

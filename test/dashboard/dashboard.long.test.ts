@@ -194,7 +194,7 @@ test('in Chromium: hostile data is text, and a large value is cut until all of i
   await expect.poll(() => dashboard.value.innerText()).toContain('onerror')
   await dashboard.shows('2 entries')
   await dashboard.open('evil/2')
-  await dashboard.button('Show all 1.0 MB').click()
+  await dashboard.button('Show all 1 MB').click()
   await expect.poll(async () => (await dashboard.value.innerText()).length).toBeGreaterThan(1e6)
   const search = dashboard.page.getByRole('searchbox')
   await search.fill('"<img src=x"')

@@ -83,15 +83,13 @@ test('the entries of a Yjs document show as text edits with their size', async (
   await node.state.set('copies/1', encodeCopy(new Uint8Array(3000)))
   await node.state.set('jars/1', { v: 1, n: 3, sealed: true })
   const dashboard = await visitor.visit(node.url)
-  await panel(dashboard, 'Recent writes').toMatch(
-    /sealed true.*text edit, 4\.1 kB.*text edit, 61 B/s,
-  )
+  await panel(dashboard, 'Recent writes').toMatch(/sealed true.*text edit, 5 kB.*text edit, 61 B/s)
   await dashboard.moves('data?filter=texts/*')
   await expect
     .poll(() => dashboard.page.locator('td.preview').allInnerTexts())
     .toEqual(['text edit, 61 B', 'text edit, 61 B'])
   await dashboard.open('copies/1')
-  await dashboard.shows('This is a text edit, 4.1 kB')
+  await dashboard.shows('This is a text edit, 5 kB')
 })
 
 test('a connection counts as not identified only from the second poll on', async (context) => {

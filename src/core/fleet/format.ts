@@ -41,6 +41,7 @@ export function listed(names: readonly string[], most = 3): string {
 
 /** Formats a size: `1_250_000_000` → `1.3 GB`, `9_400_000` → `9 MB`. */
 export function sizeWords(bytes: number): string {
+  if (bytes < 1000) return `${bytes} B`
   if (bytes >= 1e9) return `${(bytes / 1e9).toFixed(1)} GB`
   return bytes >= 1e6 ? `${Math.round(bytes / 1e6)} MB` : `${Math.ceil(bytes / 1000)} kB`
 }

@@ -1,8 +1,8 @@
+import { sizeWords } from '../../core/fleet/format.ts'
 import type { Account, AccountPage } from '../../features/accounts/operator-api.ts'
 import { counted } from '../../features/status/format.ts'
 import { Meter, Pill } from '../parts.tsx'
 import { hashOf } from '../route.ts'
-import { bytes } from '../time.ts'
 import { Chosen } from './parts.tsx'
 
 const bytesOf = ({ use }: Account) => use!.bytes + use!.fileBytes
@@ -25,11 +25,11 @@ export function Heaviest({ accounts, countsUse }: AccountPage) {
             <a href={hashOf({ tab: 'accounts', filter: id })}>
               <Chosen text={name} />
             </a>
-            <strong>{bytes(bytesOf(account))}</strong>
+            <strong>{sizeWords(bytesOf(account))}</strong>
             <Meter share={bytesOf(account) / bytesOf(accounts[0]!)} isHigh={!!use!.limited} />
             <div class="quiet hint">
               {counted(use!.writes, 'write')}
-              {use!.fileBytes > 0 && `, ${bytes(use!.fileBytes)} of files`}{' '}
+              {use!.fileBytes > 0 && `, ${sizeWords(use!.fileBytes)} of files`}{' '}
               {use!.limited && <Pill tone="warn">delayed</Pill>}{' '}
               {suspension && <Pill tone="bad">suspended</Pill>}
             </div>

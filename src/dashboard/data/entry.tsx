@@ -1,4 +1,5 @@
 import { useRef, useState } from 'preact/hooks'
+import { sizeWords } from '../../core/fleet/format.ts'
 import { Ask } from '../ask.tsx'
 import { useFleet } from '../fleet-view.ts'
 import { useLoaded } from '../poll.ts'
@@ -15,7 +16,7 @@ import { visible } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
 import { usePermissions } from '../permissions.ts'
 import { encodePath, type Session } from '../session.ts'
-import { bytes, dayAndTime, momentMs } from '../time.ts'
+import { dayAndTime, momentMs } from '../time.ts'
 import { countsSetBack, restoreVersion, undoVersion } from './restore.tsx'
 import { Value } from './value.tsx'
 import { type Version, versionsOf } from './versions.ts'
@@ -185,7 +186,7 @@ function Byline({ entry, current }: { entry: VersionedEntry; current: Version | 
       <p class="times">
         <span>created {momentMs(createdMs)}</span>
         {updatedMs > 0 && <span>updated {momentMs(updatedMs)}</span>}
-        <span>{bytes(new Blob([entry.data]).size)}</span>
+        <span>{sizeWords(new Blob([entry.data]).size)}</span>
         <span>
           version <code>{entry.version}</code>
         </span>

@@ -1,8 +1,8 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import type { ClientError } from '../../client.ts'
 import { type FileReference, filesIn, referencesIn } from '../../core/file.ts'
+import { sizeWords } from '../../core/fleet/format.ts'
 import type { Session } from '../session.ts'
-import { bytes } from '../time.ts'
 
 /** The pictures that load by themselves. Others wait for a click, since they may have to cross a thin link. */
 const EAGER = { count: 12, bytes: 10_000_000 }
@@ -54,7 +54,7 @@ function File({ session, path, file, isEarly }: Place & { file: FileReference; i
       {url && isPicture && <img src={url} alt={`Picture ${name}`} />}
       <figcaption>
         <span class="quiet">
-          {file.type}, {bytes(file.size)}
+          {file.type}, {sizeWords(file.size)}
         </span>
         {error && (
           <span>{error.code === 'SKERRY_FILE_NOT_HERE' ? 'Not here yet' : error.message}</span>

@@ -1,10 +1,10 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type FileReference, referencesIn } from '../../core/file.ts'
+import { sizeWords } from '../../core/fleet/format.ts'
 import { joinFields } from '../../core/json.ts'
 import { compact, fieldsOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
-import { bytes } from '../time.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 
 /** A text longer than this gets several lines. */
@@ -167,5 +167,5 @@ function withFile(value: string | undefined, file: FileReference): string {
 }
 
 function describe({ name, type, size }: FileReference): string {
-  return `${visible(name ?? type)}, ${bytes(size)}`
+  return `${visible(name ?? type)}, ${sizeWords(size)}`
 }

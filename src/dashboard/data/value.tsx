@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks'
+import { sizeWords } from '../../core/fleet/format.ts'
 import { indented } from '../json.ts'
-import { bytes } from '../time.ts'
 import { textEditOf } from './text-edit.ts'
 
 /** The length to which a value is cut until the user asks for all of it. */
@@ -25,7 +25,7 @@ export function Value({ data, label }: { data: string; label: string }) {
       </pre>
       {!whole && (
         <button type="button" onClick={() => setAll(true)}>
-          Show all {bytes(data.length)}
+          Show all {sizeWords(data.length)}
         </button>
       )}
     </div>
