@@ -37,8 +37,3 @@ export async function print(line: string, isData = false): Promise<void> {
 export function printData(line: string): Promise<void> {
   return print(line, true)
 }
-
-/** Formats a number with its noun in singular or plural: `1 entry`, `2 entries`. */
-export function count(n: number, one: string, many = `${one}s`): string {
-  return `${n} ${n === 1 ? one : many}`
-}

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
-import { sizeWords } from '../../core/fleet/format.ts'
+import { counted, sizeWords } from '../../core/fleet/format.ts'
 import {
   type Account,
   type AccountPage,
@@ -11,7 +11,7 @@ import {
 } from '../../features/accounts/operator-api.ts'
 import type { AccountView, DeletedAccount } from '../../features/accounts/server/operator.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
-import { count, escapeLine, print, printData, writeErr } from '../output.ts'
+import { escapeLine, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
 
@@ -87,7 +87,7 @@ async function list(words: string[], flags: ListFlags): Promise<void> {
   const pages = Math.max(1, Math.ceil(total / limit))
   const place = pages > 1 || page > 1 ? `, page ${page} of ${pages}` : ''
   const next = page < pages ? ` Add --page ${page + 1} for the next.` : ''
-  writeErr(`${count(total, 'account')}${place}.${next}\n`)
+  writeErr(`${counted(total, 'account')}${place}.${next}\n`)
 }
 
 function wholeNumber(flag: string, text: string): number {
@@ -137,7 +137,7 @@ function banText({ untilMs, reason }: Ban): string {
 
 function useText({ writes, bytes, fileBytes, limited }: Use): string {
   const delay = limited ? `, delayed by ${limited}` : ''
-  return `${count(writes, 'write')} of ${sizeWords(bytes)}, ${sizeWords(fileBytes)} of files${delay}`
+  return `${counted(writes, 'write')} of ${sizeWords(bytes)}, ${sizeWords(fileBytes)} of files${delay}`
 }
 
 function timeOf(milliseconds: number): string {

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { consumerRows, type KnownConsumers } from '../../core/fleet/consumers.ts'
+import { counted } from '../../core/fleet/format.ts'
 import type { DeadLetter, Settlement } from '../../events/consumers/dead-letter-queue.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
-import { count, print, printData } from '../output.ts'
+import { print, printData } from '../output.ts'
 import { Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { table } from '../table.ts'
 
@@ -79,7 +80,7 @@ async function settle(
   if (flags.json) await printData(text)
   else {
     await print(
-      `${action === 'replay' ? 'Replayed' : 'Discarded'} ${count(settled, 'dead letter')}.`,
+      `${action === 'replay' ? 'Replayed' : 'Discarded'} ${counted(settled, 'dead letter')}.`,
     )
     await printLetters(left)
   }

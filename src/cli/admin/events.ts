@@ -1,11 +1,12 @@
 import type { Command } from 'commander'
 import { randomUUID } from 'node:crypto'
+import { counted } from '../../core/fleet/format.ts'
 import type { IntervalStatus, RepairReport } from '../../events.ts'
 import { skerryError } from '../../core/errors.ts'
 import { exportLines } from '../../events/reading/export.ts'
 import { EventProgress } from '../event-progress.ts'
 import { fileFailure, pathToCreate } from '../file.ts'
-import { count, print, printData, writeErr } from '../output.ts'
+import { print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { follow, linesOf, liveLines } from '../cluster/lines.ts'
 import { addConsumers } from './consumers.ts'
@@ -134,7 +135,7 @@ async function exportTo(file: string, flags: RangeFlags): Promise<void> {
   }
   try {
     const report = await exportLines(batches(), file)
-    const summary = `${count(report.events, 'event')} in ${file}, sha256 of the lines ${report.sha256}`
+    const summary = `${counted(report.events, 'event')} in ${file}, sha256 of the lines ${report.sha256}`
     await print(flags.json === true ? JSON.stringify({ file, ...report }) : summary, flags.json)
   } catch (error) {
     throw fileFailure(file, error)

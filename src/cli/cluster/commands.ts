@@ -7,7 +7,8 @@ import {
   nodeControl,
 } from './control.ts'
 import { skerryError } from '../../core/errors.ts'
-import { count, print, printData, writeErr } from '../output.ts'
+import { counted } from '../../core/fleet/format.ts'
+import { print, printData, writeErr } from '../output.ts'
 import type { CopyFlags } from './copy-registry.ts'
 import { cancelDecommission, decommission } from './decommission.ts'
 import { follow } from './lines.ts'
@@ -126,7 +127,7 @@ async function showMembers(control: ClusterControl, { json }: ClusterFlags): Pro
   if (json === true) return printData(JSON.stringify(members))
   const rows = members.map((member) => [
     ...[member.id, `${member.address}:${member.port}`, stateOf(member)],
-    ...[count(member.slots, 'slot'), `weight ${member.weight}`, placeOf(member)],
+    ...[counted(member.slots, 'slot'), `weight ${member.weight}`, placeOf(member)],
   ])
   for (const line of table(rows)) await print(line)
 }
@@ -135,7 +136,7 @@ function stateOf({ status, ready, draining, failures, stopped, awaySinceMs }: Me
   const facts: string[] = [stopped ? 'stopped' : status]
   if (!ready && !stopped) facts.push('not ready')
   if (draining) facts.push('draining')
-  if (failures > 0 && !stopped) facts.push(count(failures, 'miss', 'misses'))
+  if (failures > 0 && !stopped) facts.push(counted(failures, 'miss', 'misses'))
   if (awaySinceMs !== undefined) facts.push(`since ${new Date(awaySinceMs).toISOString()}`)
   return facts.join(', ')
 }

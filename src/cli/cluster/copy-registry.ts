@@ -7,8 +7,9 @@ import { markMoved } from '../../cluster/server/directory.ts'
 import { registryClient } from '../../cluster/server/registries.ts'
 import { isDatabaseUrl } from '../../cluster/server/registry-list.ts'
 import { skerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { warnOfAddress } from '../../features/postgres/server/warnings.ts'
-import { count, print, printData, writeErr } from '../output.ts'
+import { print, printData, writeErr } from '../output.ts'
 import { withStoppedRegistry } from './stopped-registry.ts'
 
 export interface CopyFlags {
@@ -59,7 +60,7 @@ export async function copyToDatabase(url: string, flags: CopyFlags): Promise<voi
   }
   if (json) return printData(JSON.stringify(copied))
   await print(
-    `Copied the cluster '${copied.name}': ${count(copied.members, 'member')}, ${count(copied.keys, 'job key')} ` +
-      `and ${count(copied.checkpoints, 'checkpoint')}. Start all members with this registry.`,
+    `Copied the cluster '${copied.name}': ${counted(copied.members, 'member')}, ${counted(copied.keys, 'job key')} ` +
+      `and ${counted(copied.checkpoints, 'checkpoint')}. Start all members with this registry.`,
   )
 }

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { workforceOf } from '../../cluster/member.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { urlOf } from '../../events/members.ts'
 import type { DecommissionState } from '../../events/server/decommission.ts'
 import { EventProgress } from '../event-progress.ts'
-import { count, print, printData, writeErr } from '../output.ts'
+import { print, printData, writeErr } from '../output.ts'
 import { refused, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import type { ClusterControl } from './control.ts'
 
@@ -46,8 +47,8 @@ export async function decommission(
   }
   if (flags.json === true) return printData(JSON.stringify({ decommissioned: id, events, copied }))
   await print(
-    `${id} is decommissioned: the other members have its ${count(events, 'event')} ` +
-      `(${count(copied, 'copy', 'copies')} made). It may be stopped.`,
+    `${id} is decommissioned: the other members have its ${counted(events, 'event')} ` +
+      `(${counted(copied, 'copy', 'copies')} made). It may be stopped.`,
   )
   writeErr(
     `If its database is linked with other nodes, first run 'skerry retire ${id}' at one of them. ` +

@@ -1,12 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
 import { SkerryError, skerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { DELETED_HEADER } from '../../core/headers.ts'
 import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { whereOf } from '../../core/query/words.ts'
 import { addListFlags, addWhereFlag, find, type ListFlags, type MatchFlags } from './find.ts'
-import { count, print, printData, writeErr, writeOut } from '../output.ts'
+import { print, printData, writeErr, writeOut } from '../output.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -205,7 +206,7 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
   else if (answer !== '') await printData(answer)
   const deleted = response.headers[DELETED_HEADER]
   if (deleted !== undefined && path.includes('*'))
-    writeErr(`${count(Number(deleted), 'entry', 'entries')} deleted\n`)
+    writeErr(`${counted(Number(deleted), 'entry', 'entries')} deleted\n`)
   if (response.status === 202) throw skerryError('COMMIT_UNREACHED', committed ?? [], missing ?? [])
 }
 

@@ -1,10 +1,11 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
-import { count, escapeLine, print, printData, writeErr } from '../output.ts'
+import { escapeLine, print, printData, writeErr } from '../output.ts'
 import {
   addRemoteFlags,
   plainPath,
@@ -105,7 +106,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     const answer = await remote.text('DELETE', target)
     const { cleared } = JSON.parse(answer) as { cleared: number }
     return print(
-      json === true ? answer : `${count(cleared, 'history', 'histories')} cleared.`,
+      json === true ? answer : `${counted(cleared, 'history', 'histories')} cleared.`,
       json,
     )
   }

@@ -1,10 +1,11 @@
 import type { Command } from 'commander'
 import { naming } from '../../core/errors/excerpt.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { assertKey } from '../../core/path.ts'
 import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
-import { count, escapeLine, print, writeErr } from '../output.ts'
+import { escapeLine, print, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { warnOfUserId } from './user-id.ts'
 
@@ -109,7 +110,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
   else if (isEmpty && !report.onlyReverts) writeErr(`${NOTHING_FOUND}\n`)
   if (report.onlyReverts)
     writeErr(
-      `At ${count(report.onlyReverts, 'path')}, the period holds only a revert. ${WAY_BACK}\n`,
+      `At ${counted(report.onlyReverts, 'path')}, the period holds only a revert. ${WAY_BACK}\n`,
     )
   if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || isPartial)
     process.exitCode = 1
@@ -235,6 +236,6 @@ function warningsOf(paths: readonly RevertedPath[]): string[] {
     numbers.length > 0 &&
       `Additions that a disconnected or lagging node or device made before the mistake may be lost. Check the counters among these numbers: ${naming(numbers)}.`,
     deleted > 0 &&
-      `Edits of the ${count(deleted, 'deleted entry', 'deleted entries')} that have not reached this node yet are lost.`,
+      `Edits of the ${counted(deleted, 'deleted entry', 'deleted entries')} that have not reached this node yet are lost.`,
   ].filter((line) => line !== false)
 }

@@ -1,8 +1,8 @@
 import { skerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { disputedPaths } from './divergence.ts'
 import type { Journal, Outcome, Write } from './journal.ts'
 import type { Listing } from './listing.ts'
-import { count } from '../output.ts'
 import type { Screen } from './screen.ts'
 
 /**
@@ -42,8 +42,8 @@ function deletionsLine(outcomes: readonly Outcome[]): string {
   const back = outcomes.filter(({ standing: [write], overruled }) => {
     return write && !isDeletion(write) && overruled.some(isDeletion)
   })
-  const stay = `${count(gone.length, 'path')} deleted, and gone on all three`
-  return `${stay}; ${count(back.length, 'deletion')} overruled by a newer edit`
+  const stay = `${counted(gone.length, 'path')} deleted, and gone on all three`
+  return `${stay}; ${counted(back.length, 'deletion')} overruled by a newer edit`
 }
 
 function isDeletion({ kind }: Write): boolean {
@@ -95,6 +95,6 @@ function assertNothingLost(
   }
   for (const path of unknown) screen.bad(`${path}: shown, but nobody wrote it`)
   if (lost.length + unknown.length === 0) return
-  const wrong = count(lost.length + unknown.length, 'path')
+  const wrong = counted(lost.length + unknown.length, 'path')
   throw skerryError('DEMO_FAILED', `${wrong} not as acknowledged`)
 }

@@ -1,4 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { compare } from './comparison.ts'
 import { until } from './condition.ts'
 import { loaded } from './countries.ts'
@@ -7,7 +8,6 @@ import { Journal } from './journal.ts'
 import type { Listing } from './listing.ts'
 import type { NodeProcess } from './node.ts'
 import type { LinkProxy } from '../../testing/proxy.ts'
-import { count } from '../output.ts'
 import { type Screen, duration } from './screen.ts'
 import { Writer } from './writer.ts'
 
@@ -82,7 +82,7 @@ export class Story {
     const screen = this.#screen
     screen.step('Cut the leader off: connections to it are reset, new ones refused')
     const dropped = this.#proxy.cut()
-    screen.line(`${count(dropped, 'link')} dropped. All three run on, each by itself:`)
+    screen.line(`${counted(dropped, 'link')} dropped. All three run on, each by itself:`)
     await diverge(this.#writers)
     const did = this.#all().map(({ name, tally }) => {
       const { created, edited, deleted, slowestMs } = tally
@@ -101,7 +101,7 @@ export class Story {
     )
     const rows = this.#all().map(({ name }, at) => {
       const { entries, digest } = listings[at]!
-      return [name, count(entries.size, 'entry', 'entries'), `sha-256 ${digest.slice(0, 16)}…`]
+      return [name, counted(entries.size, 'entry', 'entries'), `sha-256 ${digest.slice(0, 16)}…`]
     })
     screen.table(rows)
   }

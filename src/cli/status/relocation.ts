@@ -1,5 +1,5 @@
+import { counted } from '../../core/fleet/format.ts'
 import type { NodeStatus } from '../../index.ts'
-import { count } from '../output.ts'
 
 export type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
@@ -15,7 +15,7 @@ export function relocationRows({ leader, relocation, links = [] }: LeaderStatus)
     const { url, nodes } = relocation
     const knowing = nodes.filter(({ state }) => state === 'knows').length
     const know = knowing === 1 || nodes.length === 1 ? 'knows' : 'know'
-    const who = `as ${knowing} of ${count(nodes.length, 'node')} ${know}`
+    const who = `as ${knowing} of ${counted(nodes.length, 'node')} ${know}`
     rows.push(['moves to', `${url}, ${nodes.length === 0 ? 'but no node follows this one' : who}`])
   }
   return rows

@@ -6,12 +6,13 @@ import { rename, rm, stat } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
+import { counted } from '../../core/fleet/format.ts'
 import { writeInSteps } from '../../runtime/large-file.ts'
 import { skerryError } from '../../core/errors.ts'
 import { END_HEADER } from '../../core/headers.ts'
 import { cutOff } from '../answer.ts'
 import { fileFailure, pathToCreate } from '../file.ts'
-import { count, writeErr, writeOut } from '../output.ts'
+import { writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { NEWLINE } from '../text.ts'
@@ -47,11 +48,11 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
   if (file === '-') await printAll(source.pieces(true))
   else await writeWhole(file, piecesFor(file, source, flags.times !== false))
-  writeErr(`${count(source.entries, 'entry', 'entries')} exported\n`)
+  writeErr(`${counted(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
     writeErr('the export has references to files, but not their bytes; a backup has both\n')
   if (source.damaged > 0) {
-    const missing = count(source.damaged, 'entry is', 'entries are')
+    const missing = counted(source.damaged, 'entry is', 'entries are')
     writeErr(`${missing} damaged on the node's disk and missing\n`)
     process.exitCode = 1
   }

@@ -1,10 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { skerryError } from '../../core/errors.ts'
+import { counted, countOf } from '../../core/fleet/format.ts'
 import { Bookmark } from './import/bookmark.ts'
 import { batchesOf } from './import/batches.ts'
 import { ImportRequests } from './import/requests.ts'
 import { YES_FLAG } from '../confirm.ts'
-import { count, writeErr } from '../output.ts'
+import { writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 
@@ -186,20 +187,20 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   }
   await bookmark?.remove()
   writeErr(
-    `${count(entries - skipped - deleted - leftOut, 'entry', 'entries')} imported, ${changed} of them new\n`,
+    `${counted(entries - skipped - deleted - leftOut, 'entry', 'entries')} imported, ${countOf(changed)} of them new\n`,
   )
   if (deleted > 0) {
-    const stay = count(deleted, 'entry stays', 'entries stay')
+    const stay = counted(deleted, 'entry stays', 'entries stay')
     writeErr(`${stay} deleted, since the delete is newer; --into writes them as new entries\n`)
   }
   const doubt = 'may have been deleted here, since the node has purged tombstones of that time'
   if (revived > 0)
     writeErr(
-      `${count(revived, 'imported entry', 'imported entries')} ${doubt}; check the list above, and delete again what should be gone\n`,
+      `${counted(revived, 'imported entry', 'imported entries')} ${doubt}; check the list above, and delete again what should be gone\n`,
     )
   if (leftOut > 0)
     writeErr(
-      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take them, import again with --revive, and with --key PATH for only one\n`,
+      `${counted(leftOut, 'entry', 'entries')} left out that ${doubt}; to take them, import again with --revive, and with --key PATH for only one\n`,
     )
   if (leftOut > 0 && !flags.skipDeleted) process.exitCode = 1
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)

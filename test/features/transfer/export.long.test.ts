@@ -38,14 +38,14 @@ test('an export imported into another node gives the same lists, exact times inc
   await run(['set', 'settings', '{"theme":"dark"}', '--url', from.url])
   const file = join(scratchDir(), 'all.ndjson.gz')
   const exported = await run(['export', file, '--url', from.url])
-  expect(exported).toMatchObject({ code: 0, stdout: '', stderr: '2501 entries exported\n' })
+  expect(exported).toMatchObject({ code: 0, stdout: '', stderr: '2,501 entries exported\n' })
   expect(gunzipSync(readFileSync(file)).toString().trimEnd().split('\n')).toHaveLength(2501)
 
   const imported = await run(['import', file, '--url', to.url])
-  expect(imported.stderr).toBe('2501 entries imported, 2501 of them new\n')
+  expect(imported.stderr).toBe('2,501 entries imported, 2,501 of them new\n')
   expect(await listOf(to.url)).toBe(await listOf(from.url))
   const again = await run(['import', file, '--url', to.url])
-  expect(again.stderr).toBe('2501 entries imported, 0 of them new\n')
+  expect(again.stderr).toBe('2,501 entries imported, 0 of them new\n')
 })
 
 test('an import says which entries stay deleted, and --into brings back those of one glob', async () => {
@@ -103,7 +103,7 @@ test('an import that a bad line ended names the line, keeps what came before, an
   // Whoever fixes the file changes it: all of it is merged again, and that changes nothing twice.
   writeFileSync(file, whole)
   const mended = await run(['import', file, '--url', to.url])
-  expect(mended.stderr).toBe('2500 entries imported, 500 of them new\n')
+  expect(mended.stderr).toBe('2,500 entries imported, 500 of them new\n')
   expect(await listOf(to.url)).toBe(await listOf(from.url))
   expect(readdirSync(join(file, '..'))).toEqual(['all.ndjson'])
 })
@@ -152,7 +152,7 @@ test('an import works where nothing can be written beside the file', async () =>
   mkdirSync(`${file}.imported.next`)
   const { code, stderr } = await run(['import', file, '--url', to.url])
   // A slow import tries to save its bookmark, and warns before.
-  expect(stderr).toMatch(/^(if interrupted, .*\n)?2001 entries imported, 2001 of them new\n$/)
+  expect(stderr).toMatch(/^(if interrupted, .*\n)?2,001 entries imported, 2,001 of them new\n$/)
   expect(code).toBe(0)
   // Only who has to repeat it needs to know.
   appendFileSync(file, '{}\n')
@@ -169,7 +169,7 @@ test('an import works with a node that accepts only short requests', async () =>
   const file = join(scratchDir(), 'all.ndjson')
   await run(['export', file, '--url', from.url])
   const { stderr } = await run(['import', file, '--url', to.url])
-  expect(stderr).toBe('4500 entries imported, 4500 of them new\n')
+  expect(stderr).toBe('4,500 entries imported, 4,500 of them new\n')
   expect(await listOf(to.url)).toBe(await listOf(from.url))
   // A single line that is too long stays an error, which names it.
   const long = `{"path":"a","created":1,"updated":0,"data":"${'a'.repeat(20_000)}"}`
@@ -201,7 +201,7 @@ test('an import goes to an address at which several nodes answer in turn', async
   const { port } = balancer.address() as AddressInfo
 
   const { stderr } = await run(['import', file, '--url', `http://127.0.0.1:${port}`])
-  expect(stderr).toBe('6500 entries imported, 6500 of them new\n')
+  expect(stderr).toBe('6,500 entries imported, 6,500 of them new\n')
   const lists = await Promise.all(nodes.map(({ url }) => listOf(url)))
   const entries = lists.flatMap((list) => JSON.parse(list) as { path: string }[])
   const paths = entries.map(({ path }) => path)

@@ -169,7 +169,7 @@ test('an import that the node stops says what is written and what is not', async
   const text = `id,n\n${rows.join('\n')}\n`
   const said = await imported('a.csv', text, '--into', 'rows/*', '--url', strict.url)
   expect(said).toMatch(/^lines 1002 to 1501 of a.csv: .*no bad rows; none of these is written, /)
-  expect(said).toMatch(/the 1000 records before them are/)
+  expect(said).toMatch(/the 1,000 records before them are/)
   expect(await strict.state.text.list('rows/*')).toHaveLength(1000)
 })
 

@@ -1,12 +1,12 @@
 import { operationOn } from '../../../core/differences.ts'
 import { naming } from '../../../core/errors/excerpt.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { counted, countOf } from '../../../core/fleet/format.ts'
 import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { isObject, keyOf, FieldTree } from '../../../core/merge/merge.ts'
 import { fieldChecksum } from '../../../core/csv/checksums.ts'
 import { isChecksumField } from '../../../core/migration.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
-import { count } from '../../output.ts'
 import { Conflicts, isChangedSinceExport } from './conflicts.ts'
 import { isDamaged, isNewFormat } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
@@ -358,8 +358,8 @@ async function hasField(pages: EntryPages, key: string): Promise<boolean> {
 }
 
 function totals(records: readonly PathRecord[], compared: Compared, changes: number): string {
-  const added = count(records.length - compared.size, 'entry', 'entries')
-  return `the import adds ${added}, changes ${changes} and leaves ${compared.size - changes}`
+  const added = counted(records.length - compared.size, 'entry', 'entries')
+  return `the import adds ${added}, changes ${countOf(changes)} and leaves ${countOf(compared.size - changes)}`
 }
 
 /** Counts for each field the entries in which something happens to it. */
@@ -375,7 +375,7 @@ class Fields {
   told(what: string): string[] {
     const each = Array.from(
       this.#entries,
-      ([name, entries]) => `${name} in ${count(entries, 'entry', 'entries')}`,
+      ([name, entries]) => `${name} in ${counted(entries, 'entry', 'entries')}`,
     )
     return each.length === 0 ? [] : [`it ${what}${each.length > 1 ? 's' : ''} ${naming(each)}`]
   }

@@ -1,8 +1,9 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { counted, countOf } from '../../../core/fleet/format.ts'
 import { assertWritable } from '../../../core/path.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { confirm } from '../../confirm.ts'
-import { count, printData, writeErr } from '../../output.ts'
+import { printData, writeErr } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import { type Remote, withQuery } from '../../remote.ts'
 import { type ConflictPolicy, writeAsCompared } from './concurrent-writes.ts'
@@ -63,11 +64,12 @@ export async function importRecords(
   const { writes, sentences, fields, takesAway } = effects
   const unchecked = await validate(writes, file, options, remote)
   const lines = [...(options.update || options.dryRun ? fields : []), ...sentences, ...unchecked]
-  const [counted, said] = [count(records.length, 'record'), `${lines.join('\n')}\n`]
+  const total = counted(records.length, 'record')
+  const said = `${lines.join('\n')}\n`
   if (options.dryRun) {
     for (const { path, data } of writes)
       await printData(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
-    writeErr(`${said}${counted} can be imported; nothing was written\n`)
+    writeErr(`${said}${total} can be imported; nothing was written\n`)
     return
   }
   writeErr(said)
@@ -79,8 +81,8 @@ export async function importRecords(
     maySkipChecks: options.yes === true,
   })
   const fresh = records.filter(isFresh).length
-  const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`
-  writeErr(`${counted} imported${added}\n`)
+  const added = fresh === 0 ? '' : `, ${countOf(fresh)} of them without an id, under fresh indexes`
+  writeErr(`${total} imported${added}\n`)
 }
 
 function fieldsIn(records: readonly PathRecord[]): Set<string> {
@@ -310,7 +312,7 @@ function stoppedAt(
   const before =
     done === 0
       ? 'nothing before them was'
-      : `the ${count(done, 'record before them is', 'records before them are')}`
+      : `the ${counted(done, 'record before them is', 'records before them are')}`
   const message = `${lines}: ${error.message}; ${these}, ${before}, and none after them`
   return new SkerryError(error.code, error.status, message)
 }
