@@ -1,3 +1,4 @@
+import { firstWhere } from '../core/binary-search.ts'
 import { type Entry, fingerprint, type Hash } from '../core/entry.ts'
 
 /** The hash tree's levels below its root. Each tree node has 16 children, so there are 65,536 leaves. */
@@ -133,13 +134,7 @@ class Leaves {
 
 /** Finds where a leaf is in the lanes of its branch, or where it belongs. */
 function placeOf({ lanes, used }: Branch, leaf: number): number {
-  let [from, to] = [0, used / LANES]
-  while (from < to) {
-    const middle = (from + to) >> 1
-    if (lanes[middle * LANES + INDEX]! < leaf) from = middle + 1
-    else to = middle
-  }
-  return from * LANES
+  return LANES * firstWhere(used / LANES, (at) => lanes[at * LANES + INDEX]! >= leaf)
 }
 
 function insert(branch: Branch, at: number, leaf: number): void {

@@ -1,4 +1,5 @@
 import { md5 } from '@noble/hashes/legacy.js'
+import { firstWhere } from '../../core/binary-search.ts'
 import { crc32, utf8 } from './hash.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
@@ -89,14 +90,9 @@ export class PointRing extends NodeRing {
   #find(hash: number): number {
     const { points, index } = this.#circle!
     const bucket = hash >>> (32 - INDEX_BITS)
-    let low = index[bucket]!
-    let high = index[bucket + 1]!
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (points[middle]! < hash) low = middle + 1
-      else high = middle
-    }
-    return low === points.length ? 0 : low
+    const from = index[bucket]!
+    const place = from + firstWhere(index[bucket + 1]! - from, (at) => points[from + at]! >= hash)
+    return place === points.length ? 0 : place
   }
 
   #build(): Circle {

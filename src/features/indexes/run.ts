@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/binary-search.ts'
 import type { RecordWriter } from './encoding.ts'
 import { FRESH, Page } from './page.ts'
 
@@ -53,10 +54,10 @@ export class Run {
   #locate(key: RecordWriter, isInclusive: boolean): [page: number, rank: number] {
     const { pages } = this
     const limit = isInclusive ? 1 : 0
-    const before = countWhile(pages.length, (at) => pages[at]!.compareTo(0, key) < limit)
+    const before = firstWhere(pages.length, (at) => pages[at]!.compareTo(0, key) >= limit)
     const number = Math.max(0, before - 1)
     const page = pages[number]!
-    return [number, countWhile(page.count, (at) => page.compareTo(at, key) < limit)]
+    return [number, firstWhere(page.count, (at) => page.compareTo(at, key) >= limit)]
   }
 }
 
@@ -189,16 +190,4 @@ class RunBuilder {
 
 function isEnded({ page }: Cursor): boolean {
   return page === undefined
-}
-
-/** Counts the leading positions that pass a test, by binary search. No position may pass after one has failed. */
-function countWhile(length: number, passes: (at: number) => boolean): number {
-  let low = 0
-  let high = length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (passes(middle)) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/binary-search.ts'
 import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
@@ -146,14 +147,7 @@ export class Timeline {
 
   /** Finds the array index of the entry, or its insertion point, by binary search. */
   #search(entry: Entry): number {
-    let low = 0
-    let high = this.#entries.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#reversed(this.#entries[middle]!, entry) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
+    return firstWhere(this.#entries.length, (at) => this.#reversed(this.#entries[at]!, entry) >= 0)
   }
 }
 

@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/binary-search.ts'
 import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { compare } from '../../core/entry.ts'
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
@@ -188,13 +189,8 @@ export class WriteTimes {
   }
 
   #sampleOf(seq: number): ClockSample | undefined {
-    let [low, high] = [0, this.#samples.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (this.#samples[middle]!.seq <= seq) low = middle + 1
-      else high = middle
-    }
-    return this.#samples[low - 1]
+    const later = firstWhere(this.#samples.length, (at) => this.#samples[at]!.seq > seq)
+    return this.#samples[later - 1]
   }
 
   #rightTime({ monotonicMs }: Pick<ClockSample, 'monotonicMs'>): bigint {

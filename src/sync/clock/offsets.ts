@@ -1,3 +1,5 @@
+import { firstWhere } from '../../core/binary-search.ts'
+
 /** Clock offsets of the peers, theirs minus ours, in nanoseconds. */
 export class ClockOffsets {
   readonly #offsets = new Map<string, bigint>()
@@ -36,13 +38,7 @@ export class ClockOffsets {
   }
 
   #indexOf(offset: bigint): number {
-    let [from, to] = [0, this.#sorted.length]
-    while (from < to) {
-      const middle = (from + to) >> 1
-      if (this.#sorted[middle]! < offset) from = middle + 1
-      else to = middle
-    }
-    return from
+    return firstWhere(this.#sorted.length, (at) => this.#sorted[at]! >= offset)
   }
 }
 

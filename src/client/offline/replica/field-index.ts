@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../core/binary-search.ts'
 import { valueEnd, valueStart } from '../../../core/json.ts'
 import { matches } from '../../../core/path.ts'
 import { fieldsOf, keysInArrays } from '../../../core/query/fields.ts'
@@ -14,7 +15,6 @@ import { collation, folded } from '../../../core/query/texts.ts'
 import { sorting, STEP_ITEMS, type Steps } from '../slices.ts'
 import type { Version } from './version.ts'
 import { keyOfField } from '../../../core/query/whole.ts'
-import { firstWhere } from './binary-search.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */
 const EXAMPLES = 20
@@ -129,9 +129,7 @@ export class FieldIndex {
       start
         ? this.#compareKeys(item.key, start.key) || this.#breakTie(item, start.path, start.place)
         : 0
-    const edge = firstWhere(this.#items, (item) =>
-      isDescending ? order(item) > 0 : order(item) >= 0,
-    )
+    const edge = this.#firstWhere((item) => (isDescending ? order(item) > 0 : order(item) >= 0))
     for (const run of isDescending ? runs.reverse() : runs) {
       const from = isDescending ? run[0] : Math.max(run[0], edge)
       const to = isDescending ? Math.min(run[1], edge) : run[1]
@@ -159,14 +157,18 @@ export class FieldIndex {
   }
 
   #runOf([low, high]: Span): Run {
-    const from = firstWhere(this.#items, ({ key }) => compareKeys(key, low) >= 0)
+    const from = this.#firstWhere(({ key }) => compareKeys(key, low) >= 0)
     return [
       from,
       Math.max(
         from,
-        firstWhere(this.#items, ({ key }) => compareKeys(key, high) > 0),
+        this.#firstWhere(({ key }) => compareKeys(key, high) > 0),
       ),
     ]
+  }
+
+  #firstWhere(holds: (item: Item) => boolean): number {
+    return firstWhere(this.#items.length, (at) => holds(this.#items[at]!))
   }
 
   readonly #compare = (a: Item, b: Item): number =>
@@ -200,8 +202,7 @@ export class FieldIndex {
       for (const [, after] of changes.values()) this.#itemsOf(after, items)
       this.#setItems(items.sort(this.#compare))
     } else {
-      const placeOf = (item: Item) =>
-        firstWhere(this.#items, (each) => this.#compare(each, item) >= 0)
+      const placeOf = (item: Item) => this.#firstWhere((each) => this.#compare(each, item) >= 0)
       for (const [before, after] of changes.values()) {
         for (const item of this.#itemsOf(before)) {
           this.#items.splice(placeOf(item), 1)

@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../core/binary-search.ts'
 import { matches, sharedKeys } from '../../../core/path.ts'
 import { isCovered } from '../../../core/patterns.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
@@ -8,7 +9,6 @@ import { exactJson, patternOf } from '../../../core/query/target.ts'
 import { testsSet } from '../../../core/query/sets.ts'
 import { termsIn } from '../../../core/query/terms.ts'
 import { clientError } from '../../error.ts'
-import { firstWhere } from './binary-search.ts'
 import { isListed, type Version } from './version.ts'
 
 /** Starts the text of a search among the conditions. */
@@ -89,7 +89,10 @@ export class Selector {
     const merged = [...sorted]
     for (const version of added) {
       const cursor = this.#cursorOf(version)
-      const place = firstWhere(merged, (each) => compare(this.#cursorOf(each), cursor) > 0)
+      const place = firstWhere(
+        merged.length,
+        (at) => compare(this.#cursorOf(merged[at]!), cursor) > 0,
+      )
       merged.splice(place, 0, version)
     }
     merged.splice(limit)

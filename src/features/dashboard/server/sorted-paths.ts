@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../core/binary-search.ts'
 import { literalPrefix, matches } from '../../../core/path.ts'
 
 /** The most paths in one chunk of the sorted list. A larger chunk is split. */
@@ -124,13 +125,7 @@ export class SortedPaths {
 
   /** Finds the index of the chunk in which `path` belongs, by binary search. */
   #chunkOf(path: string): number {
-    let [low, high] = [0, this.#chunks.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#chunks[middle]![0]! <= path) low = middle + 1
-      else high = middle
-    }
-    return Math.max(0, low - 1)
+    return Math.max(0, firstWhere(this.#chunks.length, (at) => this.#chunks[at]![0]! > path) - 1)
   }
 
   #split(at: number, place: number): void {
@@ -164,13 +159,7 @@ export function isIn(group: string, path: string): boolean {
 
 /** The position of `path` in the chunk, or its insertion point. */
 function placeOf(chunk: readonly string[], path: string): number {
-  let [low, high] = [0, chunk.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (chunk[middle]! < path) low = middle + 1
-    else high = middle
-  }
-  return low
+  return firstWhere(chunk.length, (at) => chunk[at]! >= path)
 }
 
 /** Returns a sorted range of paths that contains all matches of the glob. */
