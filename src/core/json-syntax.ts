@@ -1,3 +1,5 @@
+import { type ParseError, printParseErrorCode, visit } from 'jsonc-parser'
+
 /** The position and description of a JSON syntax error. */
 export interface Fault {
   /** The 1-based line number. */
@@ -9,21 +11,22 @@ export interface Fault {
   readonly says: string
 }
 
-/** The error message for each kind of expected token. */
-const EXPECTED = {
-  value: 'expected a value',
-  element: 'expected a value or ]',
-  name: 'expected a name in double quotes',
-  member: 'expected a name in double quotes or }',
-  colon: 'expected a colon',
-  comma: 'expected a comma or the end of the list',
-  end: 'expected the end of the JSON',
-} as const
-type Expected = keyof typeof EXPECTED
-
-const SPACE = /[ \t\n\r]*/y
-const PLAIN = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y
-const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y
+const MESSAGES: Partial<Record<ReturnType<typeof printParseErrorCode>, string>> = {
+  InvalidSymbol: 'expected a value, or a name in double quotes',
+  PropertyNameExpected: 'expected a name in double quotes',
+  ValueExpected: 'expected a value',
+  ColonExpected: 'expected a colon',
+  CommaExpected: 'expected a comma or the end of the list',
+  CloseBraceExpected: 'expected a comma or }',
+  CloseBracketExpected: 'expected a comma or ]',
+  EndOfFileExpected: 'expected the end of the JSON',
+  InvalidCommentToken: 'JSON has no comments',
+  UnexpectedEndOfString: 'this string needs a closing "',
+  UnexpectedEndOfNumber: 'this number is incomplete',
+  InvalidUnicode: 'a \\u in a string needs four hex digits',
+  InvalidEscapeCharacter: 'a \\ in a string is written \\\\',
+  InvalidCharacter: 'this string has a control character; a tab is written \\t',
+}
 
 /** Finds the first JSON syntax error, if any. Browsers word their own errors differently, some without a position. */
 export function faultOf(text: string): Fault | undefined {
@@ -31,101 +34,25 @@ export function faultOf(text: string): Fault | undefined {
     JSON.parse(text)
     return undefined
   } catch {
-    const { at, says } = new Scan(text).fault()
+    const error = findFirstError(text)
+    const at = error?.offset ?? 0
     const before = text.slice(0, at)
     const lineStart = before.lastIndexOf('\n') + 1
+    const says = (error && MESSAGES[printParseErrorCode(error.error)]) ?? 'it has a syntax error'
     return { line: before.split('\n').length, column: at - lineStart + 1, at, says }
   }
 }
 
-class Scan {
-  readonly #text: string
-  /** The closing brackets of open objects and lists, the innermost last. */
-  readonly #open: string[] = []
-  #expected: Expected = 'value'
-  #at = 0
-  #says: string | undefined
-
-  constructor(text: string) {
-    this.#text = text
+function findFirstError(text: string): Pick<ParseError, 'error' | 'offset'> | undefined {
+  let first: Pick<ParseError, 'error' | 'offset'> | undefined
+  try {
+    visit(
+      text,
+      { onError: (error, offset) => (first ??= { error, offset }) },
+      { disallowComments: true },
+    )
+  } catch {
+    // The parser is recursive, so thousands of open brackets overflow the stack. The text is refused either way.
   }
-
-  fault(): Pick<Fault, 'at' | 'says'> {
-    do this.#pass(SPACE)
-    while (this.#at < this.#text.length && this.#step(this.#text[this.#at]!))
-    return { at: this.#at, says: this.#says ?? EXPECTED[this.#expected] }
-  }
-
-  /** Consumes the JSON token that starts with the character `mark`. Returns false on a syntax error. */
-  #step(mark: string): boolean {
-    switch (this.#expected) {
-      case 'value':
-      case 'element':
-        return this.#value(mark)
-      case 'name':
-      case 'member':
-        if (mark === '}' && this.#expected === 'member') return this.#close()
-        return mark === '"' && this.#string('colon')
-      case 'colon':
-        return mark === ':' && this.#next('value')
-      case 'comma':
-        if (mark === this.#open.at(-1)) return this.#close()
-        return mark === ',' && this.#next(this.#open.at(-1) === '}' ? 'name' : 'value')
-      case 'end':
-        return false
-    }
-  }
-
-  #value(mark: string): boolean {
-    if (mark === ']' && this.#expected === 'element') return this.#close()
-    if (mark === '"') return this.#string(this.#after())
-    if (mark === '{' || mark === '[') {
-      this.#open.push(mark === '{' ? '}' : ']')
-      return this.#next(mark === '{' ? 'member' : 'element')
-    }
-    if (!this.#pass(PLAIN)) return false
-    this.#expected = this.#after()
-    return true
-  }
-
-  #after(): Expected {
-    return this.#open.length === 0 ? 'end' : 'comma'
-  }
-
-  #close(): boolean {
-    this.#open.pop()
-    return this.#next(this.#after())
-  }
-
-  #next(expected: Expected): boolean {
-    this.#at++
-    this.#expected = expected
-    return true
-  }
-
-  #string(expected: Expected): boolean {
-    const start = this.#at++
-    for (; this.#at < this.#text.length; this.#at++) {
-      const one = this.#text[this.#at]!
-      if (one === '"') return this.#next(expected)
-      if (one < ' ') return this.#refuse('the string before this needs a closing "')
-      if (one !== '\\') continue
-      if (!this.#pass(ESCAPE)) return this.#refuse('a \\ in a string is written \\\\')
-      this.#at--
-    }
-    this.#at = start
-    return this.#refuse('this string needs a closing "')
-  }
-
-  #refuse(says: string): false {
-    this.#says = says
-    return false
-  }
-
-  #pass(pattern: RegExp): boolean {
-    pattern.lastIndex = this.#at
-    if (!pattern.test(this.#text)) return false
-    this.#at = pattern.lastIndex
-    return true
-  }
+  return first
 }

@@ -11,16 +11,17 @@ test.each([
   ['', 1, 1, 'expected a value'],
   ['{"half":', 1, 9, 'expected a value'],
   ['{\n  "a": 1,\n}', 3, 1, 'expected a name in double quotes'],
-  ['{a: 1}', 1, 2, 'a name in double quotes or }'],
+  ['{a: 1}', 1, 2, 'a name in double quotes'],
   ['{"a" 1}', 1, 6, 'a colon'],
   ['{"a": 1 "b": 2}', 1, 9, 'a comma or the end'],
-  ['[1, 2', 1, 6, 'a comma or the end'],
-  ['[01]', 1, 2, 'a value or ]'],
+  ['[1, 2', 1, 6, 'a comma or ]'],
+  ['[01]', 1, 3, 'a comma'],
   ['[1, nul]', 1, 5, 'expected a value'],
+  ['[1] // one', 1, 5, 'no comments'],
   ['[1] 2', 1, 5, 'expected the end'],
   ['["open]', 1, 2, 'needs a closing "'],
-  ['["a\n"]', 1, 4, 'needs a closing "'],
-  [String.raw`["\x"]`, 1, 3, String.raw`written \\`],
+  ['["a\n"]', 1, 2, 'needs a closing "'],
+  [String.raw`["\x"]`, 1, 2, String.raw`written \\`],
 ])(
   'the JSON syntax error in %j is reported with its line and column',
   (text, line, column, says) => {
@@ -29,6 +30,10 @@ test.each([
     expect(fault!.says).toContain(says)
   },
 )
+
+test('a syntax error under very many brackets is still reported', () => {
+  expect(faultOf('['.repeat(100_000))).toMatchObject({ line: 1, says: 'it has a syntax error' })
+})
 
 test('JSON has no fault, whatever is in it', () => {
   const text = String.raw` {"a\"\\\u00e9": [1.50, -2e+9, true, null, {}], "b": {"c": []}} `
