@@ -119,7 +119,9 @@ test('a file is refused by the line that is at fault, and nothing of it is writt
   expect(await refused('a.csv', 'id,n\n1,2\n', '--id', 'sku')).toMatch(/^line 2 .*no 'sku'/)
   expect(await refused('a.json', '[\n{"id":1},\n{"id":x},\n{"id":3}]')).toMatch(/^line 3 of/)
   expect(await refused('a.json', '[\n{"id":1},\n{"id":"*"}]')).toMatch(/^line 3 of/)
-  expect(await refused('a.json', '[\n{"id":1},\n{"id":2}\n')).toMatch(/^line 3 of/)
+  expect(await refused('a.json', '[\n{"id":1},\n{"id":2}\n')).toMatch(
+    /^line 4 of.*expected a comma or \]/,
+  )
   expect(await refused('a.ndjson', '{"id":1}\n{"id":\n')).toMatch(/^line 2 of/)
   expect(await refused('a.json', '{"id":1,"name":"Ada"}')).toMatch(/^line 1 .*'id' is not a record/)
 })

@@ -1,7 +1,7 @@
-import { messageOf } from '../../../core/errors.ts'
 import { excerpt } from '../../../core/errors/excerpt.ts'
+import { type Fault, faultOf } from '../../../core/json-syntax.ts'
 import { elementsIn, jsonKind, fieldsIn } from '../../../core/json.ts'
-import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
+import { assertNoDeletion, assertNoSqlEntries, isJson } from './printouts.ts'
 import { exportedFrom, lastWriteOf, lineFault, type Row } from './row.ts'
 
 /** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
@@ -85,7 +85,7 @@ function lineRows(text: string, file: string): Row[] {
   for (const [at, line] of text.split('\n').entries()) {
     if (line.trim() === '') continue
     const fault = faultOf(line)
-    if (fault !== undefined) throw lineFault(file, at + 1, fault)
+    if (fault !== undefined) throw lineFault(file, at + 1, describeFault(fault))
     const row = rowOf(line.trim(), at + 1)
     assertNoDeletion(row, file)
     rows.push(row)
@@ -127,21 +127,12 @@ function isEntry(fields: ReadonlyMap<string, string>): boolean {
 /** Detects NDJSON: true if the first line is valid JSON by itself, and more lines follow. */
 function isNdjson(text: string): boolean {
   const [first = '', second] = text.split('\n').filter((line) => line.trim() !== '')
-  return second !== undefined && faultOf(first) === undefined
+  return second !== undefined && isJson(first)
 }
 
 /** True if the whole text is one array, which some programs save as `.ndjson`. */
 function isArray(text: string): boolean {
-  return jsonKind(text) === 'array' && faultOf(text) === undefined
-}
-
-function faultOf(json: string): string | undefined {
-  try {
-    JSON.parse(json)
-    return undefined
-  } catch (error) {
-    return messageOf(error)
-  }
+  return jsonKind(text) === 'array' && isJson(text)
 }
 
 /**
@@ -150,23 +141,11 @@ function faultOf(json: string): string | undefined {
  */
 export function assertWhole(text: string, file: string): void {
   const fault = faultOf(text)
-  if (fault === undefined) return
-  const lines = text.trimEnd().split('\n')
-  let [sound, broken] = [0, lines.length]
-  while (broken - sound > 1) {
-    const middle = (sound + broken) >> 1
-    if (isJsonPrefix(lines.slice(0, middle).join('\n'))) sound = middle
-    else broken = middle
-  }
-  throw lineFault(file, broken, fault)
+  if (fault !== undefined) throw lineFault(file, fault.line, describeFault(fault))
 }
 
-/** True if the text is valid JSON, or fails to parse only because it ends too early. */
-function isJsonPrefix(text: string): boolean {
-  const fault = faultOf(text)
-  if (fault === undefined || fault.startsWith('Unexpected end')) return true
-  const position = /at position (\d+)/.exec(fault)
-  return position !== null && Number(position[1]) >= text.length
+function describeFault({ column, says }: Fault): string {
+  return `it is not JSON at column ${column}: ${says}`
 }
 
 /** Returns a function that finds the line number of a substring. Call it in the order of the text. */
