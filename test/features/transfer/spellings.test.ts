@@ -110,6 +110,18 @@ test.each<[string, string[][], Options, RegExp?]>([
     {},
     NO_HEADER,
   ],
+  [
+    'no header, and letters before its values',
+    [['Mar 1, 2026', 'Tea', 'EUR 4.00'], ...ROWS],
+    {},
+    NO_HEADER,
+  ],
+  [
+    'a title above one column',
+    [['Payees'], [], ['Text'], ['Tea']],
+    {},
+    /--header-line 1 or --header-line 3/,
+  ],
   ['headings by a flag', ROWS, { headings: HEADER }],
   ['too few such headings', ROWS, { headings: ['a', 'b'] }, /field 3 has no name in --headings/],
   ['no records', [HEADER], {}, /no record follows/],
@@ -154,6 +166,7 @@ test.each<[string, string, Options, unknown[] | RegExp]>([
   ['a.csv', 'a,b\n"x\ny",p\nz,q\nw,r', { columns: ['b'] }, [{ b: 'p' }, { b: 'q' }, { b: 'r' }]],
   ['a.csv', 'a,b\nx,y,z', { columns: ['a'] }, /field 3 has no name/],
   ['a.csv', 'Stock, March\na,b,n\nx, y,1', { columns: ['b'] }, [{ b: ' y' }]],
+  ['a.csv', 'id,n\nx,n/a\ny,2', { columns: ['n'] }, [{ n: 'n/a' }, { n: '2' }]],
   // Numbers that can be read in two ways.
   [
     'a.csv',

@@ -5,8 +5,8 @@ import { filled, isNumeric, type TableLine } from './row.ts'
 
 const SHOWN_LINES = 8
 
-/** Matches a date or amount with letters in it, such as `1 Mar 2026` or `12.50 EUR`. */
-const DATE_OR_AMOUNT = /^[^\p{L}\d]*\d+\D+\d/u
+/** Matches a date or amount with letters in it, such as `1 Mar 2026` or `EUR 12.50`. */
+const DATE_OR_AMOUNT = /^(\p{L}{2,3})?[^\p{L}\d]*\d+\D+\d/u
 
 export interface HeaderOptions {
   readonly id?: string | undefined
@@ -40,10 +40,12 @@ export function findHeader(
   const refusal = (line: TableLine, why: string) => headerFault(file, line.line, why, lines)
 
   const rival = lines.find((line, at) => {
-    if (at <= index || width(line) < 2 || hasValue(line)) return false
+    const isNarrow = width(line) < (at === 1 ? Math.min(2, width(header)) : 2)
+    if (at <= index || isNarrow || hasValue(line)) return false
+    if (namesId(header) && !hasValue(header) && !namesId(line)) return false
     const next = lines[at + 1]
     const opensBlock = afterGap.has(line) && next !== undefined && !afterGap.has(next)
-    return findValueColumns(lines, at).length > 0 || (opensBlock && !namesId(header))
+    return opensBlock || findValueColumns(lines, at).length > 0
   })
   if (rival !== undefined) {
     const flags = `--header-line ${header.line} or --header-line ${rival.line}`
