@@ -2,7 +2,6 @@ import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions, SecureVersion } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
 import { skerryError } from '../../core/errors.ts'
-import { decodeText } from '../../runtime/decoding.ts'
 import type { Address, Host } from './address.ts'
 import { destroy, lacksTls, openClient } from './driver.ts'
 import { reasonOf } from '../../core/reason.ts'
@@ -105,7 +104,7 @@ async function tlsOf(address: Address): Promise<ConnectionOptions> {
   const { sslmode, sslrootcert, sslcert, sslkey, sslcrl, sslpassword } = address
   const files = [sslrootcert === 'system' ? undefined : sslrootcert, sslcert, sslkey, sslcrl]
   const [ca, cert, key, crl] = await Promise.all(
-    files.map(async (file) => (file === undefined ? undefined : decodeText(await readFile(file)))),
+    files.map(async (file) => (file === undefined ? undefined : readFile(file))),
   )
   return {
     ...{ ca, cert, key, crl, passphrase: sslpassword },
