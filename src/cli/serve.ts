@@ -3,7 +3,7 @@ import { plugins } from '../assembly/plugins.ts'
 import { defaultText, type Option } from '../server/options/option.ts'
 import { parseRegistry } from './cluster/registry-flag.ts'
 import { COMMON_GROUP, flagOf, flags } from './options.ts'
-import { type Flags, resolveSettings } from './settings.ts'
+import type { Flags } from './settings.ts'
 
 export function addServe(program: Command): void {
   const command = program
@@ -19,6 +19,7 @@ export function addServe(program: Command): void {
   const about = 'JSON file with options by name, as in docs/config.schema.json'
   command.addOption(new Flag('--config <file>', about).helpGroup(`${COMMON_GROUP}:`))
   command.action(async (given: Flags) => {
+    const { resolveSettings } = await import('./settings.ts')
     const settings = resolveSettings(given, process.env)
     const file = given['config'] ?? process.env['SKERRY_CONFIG']
     if (typeof file === 'string') {

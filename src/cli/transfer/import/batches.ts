@@ -2,7 +2,6 @@ import { skerryError } from '../../../core/errors.ts'
 import { jsonElements } from '../../../core/json.ts'
 import { MAX_LINE } from '../../answer.ts'
 import { inputTooLarge, MAX_INPUT, NEWLINE } from '../../text.ts'
-import { assertWhole } from './json.ts'
 import { assertNoSqlEntries } from './printouts.ts'
 import { streamFile } from './source.ts'
 
@@ -102,7 +101,8 @@ async function* entryLines(file: string, encoding?: string): AsyncGenerator<Uint
   }
   // JSON allows line breaks between tokens, but a request has one entry a line.
   if (array !== undefined) {
-    const entries = elementsOf(array, file).map((entry) => entry.replace(/[\r\n]/g, ' '))
+    const elements = await elementsOf(array, file)
+    const entries = elements.map((entry) => entry.replace(/[\r\n]/g, ' '))
     assertNoSqlEntries(entries, file)
     yield Buffer.from(entries.join('\n'))
   }
@@ -112,10 +112,11 @@ async function* entryLines(file: string, encoding?: string): AsyncGenerator<Uint
  * Splits a JSON array into element texts.
  * @throws SKERRY_FILE_INVALID with the line of the syntax error
  */
-function elementsOf(text: string, file: string): string[] {
+async function elementsOf(text: string, file: string): Promise<string[]> {
   try {
     return jsonElements(text)
   } catch (error) {
+    const { assertWhole } = await import('./json.ts')
     assertWhole(text, file)
     throw error
   }
