@@ -20,7 +20,11 @@ export interface EventSource {
 }
 
 export interface Locks {
-  request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
+  request<T>(
+    name: string,
+    options: { signal?: AbortSignal; steal?: boolean },
+    run: () => Promise<T>,
+  ): Promise<T>
 }
 
 export interface Broadcast {

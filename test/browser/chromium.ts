@@ -10,7 +10,7 @@ import { afterAll, onTestFinished, vi } from 'vitest'
 import { pathOf, whyMissing } from '../support/packages.ts'
 
 /** A browser that does what the page does, and nothing of its own. */
-const FLAGS = [
+export const FLAGS = [
   '--headless',
   '--no-sandbox',
   '--disable-gpu',
@@ -24,7 +24,7 @@ const FLAGS = [
 /** Chromium without its user interface. It opens a page in a fifth of the processor time. */
 const SHELL = 'chromium-headless-shell'
 
-function command(): string {
+export function command(): string {
   return whyMissing(SHELL) === undefined ? SHELL : 'chromium'
 }
 
@@ -99,8 +99,8 @@ export class Browser {
   }
 
   /**
-   * Tells a page that it is frozen, or awake again, as a browser tells a tab in the background. A browser
-   * without a screen has no such tabs, and does not freeze on command: the event is all that there is.
+   * Tells a page that it is frozen, or awake again, as a browser tells a tab in the background. The page
+   * goes on running, since Playwright keeps it visible. `freezable.ts` has tabs that really stop.
    */
   async tell(page: Page, event: 'freeze' | 'resume'): Promise<void> {
     await page.evaluate(`document.dispatchEvent(new Event('${event}'))`)

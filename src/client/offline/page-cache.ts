@@ -8,6 +8,7 @@ const caches = new WeakMap<Globals, PageCache>()
 /**
  * Follows a page into the browser's back/forward cache and out of it. WebKit keeps a page there with its open
  * transactions, which then block the site's other pages. The page also loses its locks, and misses all messages.
+ * A hidden tab that the browser freezes blocks others in the same way, and so counts as being in the cache.
  */
 export class PageCache {
   /** How often the page has gone into the cache. */
@@ -17,17 +18,23 @@ export class PageCache {
 
   constructor(globals: Globals) {
     let resolveReturned: (() => void) | undefined
-    globals.addEventListener?.('pagehide', (event?: { readonly persisted?: boolean }) => {
-      if (!event?.persisted || this.#returned) return
+    const leave = (): void => {
+      if (this.#returned) return
       const returned = new Promise<void>((resolve) => (resolveReturned = resolve))
       this.#returned = returned
       this.leaves++
       for (const listener of this.#listeners) listener(returned)
-    })
-    globals.addEventListener?.('pageshow', () => {
+    }
+    const comeBack = (): void => {
       this.#returned = undefined
       resolveReturned?.()
+    }
+    globals.addEventListener?.('pagehide', (event?: { readonly persisted?: boolean }) => {
+      if (event?.persisted) leave()
     })
+    globals.addEventListener?.('pageshow', comeBack)
+    globals.document?.addEventListener('freeze', leave)
+    globals.document?.addEventListener('resume', comeBack)
   }
 
   static of(globals: Globals): PageCache {

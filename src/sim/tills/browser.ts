@@ -102,6 +102,12 @@ export class Browser {
       if (request.tab === tab) request.revoke()
   }
 
+  /** Stops a tab without an event, so that it keeps its locks. */
+  suspend(tab: Process): void {
+    this.#world.note(`${tab.name} is suspended`)
+    tab.pause()
+  }
+
   wake(tab: Process): void {
     this.#world.note(`${tab.name} wakes`)
     tab.resume()
@@ -137,7 +143,7 @@ export class Browser {
 
   #locksOf(tab: Process): Locks {
     return {
-      request: (name, { signal }, run) =>
+      request: (name, { signal, steal }, run) =>
         new Promise((resolve, reject) => {
           const release = () => this.#release(name, (each) => each === request)
           const abort = (): void => {
@@ -146,8 +152,8 @@ export class Browser {
           }
           let isRevoked = false
           const begin = (): void => {
-            if (signal.aborted || isRevoked) return
-            signal.removeEventListener('abort', abort)
+            if (signal?.aborted || isRevoked) return
+            signal?.removeEventListener('abort', abort)
             run().finally(release).then(resolve, reject)
           }
           const request = {
@@ -159,11 +165,12 @@ export class Browser {
               tab.at(0, '', () => reject(new Error('the page has lost its lock')))
             },
           }
-          if (signal.aborted) return abort()
-          signal.addEventListener('abort', abort)
+          if (signal?.aborted) return abort()
+          signal?.addEventListener('abort', abort)
           const queue = this.#locks.get(name) ?? []
-          this.#locks.set(name, [...queue, request])
+          this.#locks.set(name, queue.toSpliced(steal ? 1 : queue.length, 0, request))
           if (queue.length === 0) request.grant()
+          else if (steal) queue[0]!.revoke()
         }),
     }
   }

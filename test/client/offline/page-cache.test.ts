@@ -14,12 +14,16 @@ import { LastingEngine } from './lasting.ts'
 /** A window without channels to other tabs. */
 function cachingWindow() {
   const events = new EventTarget()
+  const document = new EventTarget()
   const globals: Globals = {
+    document: document as never,
     addEventListener: (type, listener) => events.addEventListener(type, listener),
     removeEventListener: (type, listener) => events.removeEventListener(type, listener),
   }
   const fire = (type: string, persisted = true) =>
-    events.dispatchEvent(Object.assign(new Event(type), { persisted }))
+    (/freeze|resume/.test(type) ? document : events).dispatchEvent(
+      Object.assign(new Event(type), { persisted }),
+    )
   return { globals, fire }
 }
 
@@ -129,13 +133,16 @@ describe('a transaction of a page that is left', () => {
     return { engine, fire, begun, done }
   }
 
-  test('is aborted, and runs again when the page returns; new ones wait for that', async () => {
+  test.each([
+    ['pagehide', 'pageshow'],
+    ['freeze', 'resume'],
+  ])('is aborted at %s, and runs again at %s; new ones wait for that', async (leave, back) => {
     const { engine, fire, begun, done } = openTransaction()
-    fire('pagehide')
+    fire(leave)
     const read = engine.read([], async () => 'read')
     await new Promise(setImmediate)
     expect(begun).toHaveLength(1)
-    fire('pageshow')
+    fire(back)
     expect(await read).toBe('read')
     await expect.poll(() => begun).toHaveLength(3)
     for (const transaction of begun.slice(1)) transaction.oncomplete()

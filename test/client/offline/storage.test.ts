@@ -248,7 +248,14 @@ describe('tabs', () => {
     let isFree = false
     const request = <T>(_: string, { signal }: { signal: AbortSignal }, run: () => Promise<T>) =>
       isFree ? run() : new Promise<T>((_, reject) => (signal.onabort = () => reject(new Error())))
-    const { env, platform } = tabPlatform({ navigator: { locks: { request } } })
+    // The holder is not frozen, and says so.
+    class BroadcastChannel {
+      listener?: (event: { data: unknown }) => void
+      addEventListener = (_: string, listener: this['listener']) => void (this.listener = listener)
+      postMessage = () => this.listener?.({ data: 'alive' })
+      close() {}
+    }
+    const { env, platform } = tabPlatform({ navigator: { locks: { request } }, BroadcastChannel })
     const run = vi.fn(() => Promise.reject(new Error('lost')))
     const waiting = exclusively(platform, 'o', run)
     env.advance(9999)

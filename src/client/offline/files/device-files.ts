@@ -156,6 +156,8 @@ export class DeviceFiles implements LocalFiles {
   /** The byte limit for fetching files. A full storage lowers it, or each write would evict the files again. */
   #roomBytes = Infinity
   #cancelRetry: (() => void) | undefined
+  /** Defined during the work under the lock. After its loss, no transfer begins until this tab has it again. */
+  #isLockLost: (() => boolean) | undefined
   #retries = 0
   #isUsed = false
   #isLoaded = false
@@ -421,9 +423,11 @@ export class DeviceFiles implements LocalFiles {
         await this.#survey()
         if (!this.#isUsed || !this.#transport) continue
         // Let one tab work at a time, so that no byte travels twice.
-        await withLock(this.#host.platform, `${this.#host.name} files`, signal, async () => {
+        await withLock(this.#host.platform, `${this.#host.name} files`, signal, async (isLost) => {
+          this.#isLockLost = isLost
           if (!signal.aborted) await this.#work()
-        })
+          this.#isDue ||= isLost()
+        }).finally(() => (this.#isLockLost = undefined))
       }
     } catch (error) {
       this.#fail('', error)
@@ -585,7 +589,7 @@ export class DeviceFiles implements LocalFiles {
 
   async #try(key: string, transfer: (transport: FileTransport) => Promise<void>): Promise<boolean> {
     const transport = this.#transport
-    if (transport === undefined || this.#failures.has(key)) return false
+    if (transport === undefined || this.#failures.has(key) || this.#isLockLost?.()) return false
     try {
       await transfer(transport)
       this.#refused.delete(key)

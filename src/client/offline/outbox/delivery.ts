@@ -5,7 +5,7 @@ import type { Platform } from '../../platform.ts'
 import { isCall } from './guesses.ts'
 import type { Outgoing } from './outbox-store.ts'
 import { writeJson } from '../node-requests.ts'
-import { withLock } from '../tabs.ts'
+import { type LockedTask, withLock } from '../tabs.ts'
 
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
@@ -85,15 +85,11 @@ export function* deliveriesOf(
 const LOCK_TIMEOUT_MS = 10_000
 
 /** Runs a task under a lock shared by all browser tabs. Without the Web Locks API, runs the task unlocked. */
-export function exclusively(
-  platform: Platform,
-  name: string,
-  run: () => Promise<void>,
-): Promise<void> {
+export function exclusively(platform: Platform, name: string, run: LockedTask): Promise<void> {
   const controller = new AbortController()
   const cancel = platform.after(LOCK_TIMEOUT_MS, () => controller.abort())
-  return withLock(platform, name, controller.signal, () => {
+  return withLock(platform, name, controller.signal, (isLost) => {
     cancel()
-    return run()
+    return run(isLost)
   })
 }

@@ -2,9 +2,9 @@ import { serial } from '../../../core/serial.ts'
 import { LAST_USER, NO_TOKEN } from '../../identity.ts'
 import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
+import type { LockedTask } from '../tabs.ts'
 import { exclusively } from '../outbox/delivery.ts'
 import { pendingIn } from '../outbox/outbox-store.ts'
-import { PageCache } from '../page-cache.ts'
 import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
@@ -88,7 +88,7 @@ export class Storages {
   }
 
   /** Runs a selection, move or erase under a lock that all tabs share, since each spans several databases. */
-  exclusively(run: () => Promise<void>): Promise<void> {
+  exclusively(run: LockedTask): Promise<void> {
     const { platform, name } = this.#host
     return this.#inOrder(() => exclusively(platform, `${name}\nstorages`, run))
   }
@@ -124,17 +124,17 @@ export class Storages {
     const isShared = given.key === LAST_USER || given.key === NO_TOKEN
     // The first read may wait for the user to enter a key, which must not hold up other tabs.
     if (this.#connect) await this.readMap()
-    const page = PageCache.of(this.#host.platform.globals)
-    const { leaves } = page
-    await this.exclusively(async () => {
+    let hasLostLock = false
+    await this.exclusively(async (isLost) => {
       const map = await this.#assign(user, holder, inUse)
       const name = map['last']!
       this.#map = map
       this.#keys = [keyOfStorage(map, name) ?? user.key, ...(isShared ? [] : [user.key])]
       if (name !== inUse) await this.named(name).storage.open()
+      hasLostLock = isLost()
     })
-    // A cached page loses its lock. The next page may have erased this storage, which would then pass to another user.
-    if (page.leaves !== leaves) return this.select(given, holder, inUse)
+    // Another page may have erased this storage, which would then pass to another user.
+    if (hasLostLock) return this.select(given, holder, inUse)
     return this.named(this.#map['last']!)
   }
 
