@@ -142,13 +142,21 @@ export class EncryptedDatabases {
     this.#isMarked = rows.some(({ key }) => key === ENCRYPTED_KEY)
     if (rows.every(({ key }) => key === ENCRYPTED_KEY)) return
     const { signal } = this.#cancelled
-    await withLock(host.platform, `${host.name}\nconversion`, signal, async () => {
+    const connect = {
+      plain: (name: string) => databases.connect(name),
+      sealed: (name: string) => this.#sealed(name),
+    }
+    let isInterrupted = false
+    await withLock(host.platform, `${host.name}\nconversion`, signal, async (isLost) => {
       if (signal.aborted) throw clientError('CLIENT_CLOSED')
-      await convertToEncrypted(host, {
-        plain: (name) => databases.connect(name),
-        sealed: (name) => this.#sealed(name),
-      })
+      try {
+        await convertToEncrypted(host, connect, isLost)
+      } catch (error) {
+        if (!isLost()) throw error
+        isInterrupted = true
+      }
     })
+    if (isInterrupted) return this.#convert()
     this.#isMarked = true
   }
 

@@ -32,10 +32,15 @@ const ALL_TABLES = [...WRITE_TABLES, 'copies'] as const
 /** The unsent work that is now durable in both storages; `clash` if a sealed write has one of its timestamps. */
 type Copied = UnsentWork | 'clash' | undefined
 
+/** @param isLockLost ends the conversion, since what it has read is outdated once another tab has converted too */
 export async function convertToEncrypted(
   host: OfflineHost,
   connect: Record<'plain' | 'sealed', (name: string) => Connect>,
+  isLockLost: () => boolean,
 ): Promise<void> {
+  const assertLocked = (): void => {
+    if (isLockLost()) throw storageError('the conversion has lost its lock')
+  }
   for (let pass = 0; pass < MAX_PASSES; pass++) {
     const plain = new Storages(
       { ...host, name: plainName(host.name) },
@@ -43,6 +48,7 @@ export async function convertToEncrypted(
       connect.plain,
     )
     const sealed = new Storages(host, (write) => write(), connect.sealed)
+    for (const storages of [plain, sealed]) storages.beforeTransaction = assertLocked
     try {
       if (await moveAll(host, plain, sealed)) return
     } catch (error) {

@@ -27,6 +27,8 @@ const MAX_CLOSE_MS = 5000
 
 /** The databases of a device, and the stored map of their owners. Each is opened at its first use. */
 export class Storages {
+  /** See {@link Storage.beforeTransaction}. Set it before the first use. */
+  beforeTransaction: (() => void) | undefined
   readonly #host: OfflineHost
   readonly #withEviction: WithEviction
   readonly #browser: BrowserDatabases
@@ -279,6 +281,7 @@ export class Storages {
       (this.#connect
         ? new Storage(platform, this.#connect(name), this.#withEviction, compactionFailed)
         : storageOf(platform, name, directory, settings))
+    database.beforeTransaction = this.beforeTransaction
     this.#databases.set(name, database)
     return database
   }

@@ -44,6 +44,8 @@ export class Storage {
   onErased: (() => void) | undefined
   /** Called when a transaction finds that the storage has passed to another token. */
   onReused: (() => void) | undefined
+  /** Called first in each transaction, which it may refuse by throwing. */
+  beforeTransaction: (() => void) | undefined
   /** An in-memory copy of the pending writes, used to restore them if the browser wipes the database. */
   backup: readonly PendingWrite[] = []
   /** Set when another tab announces an erase. If the database is then reopened empty, the browser has not wiped it. */
@@ -120,7 +122,7 @@ export class Storage {
   }
 
   read<T>(names: readonly TableName[], run: Transaction<T>): Promise<T> {
-    return this.#run((engine) => engine.read(names, typed(run)))
+    return this.#run((engine) => engine.read(names, this.#typed(run)))
   }
 
   /**
@@ -138,7 +140,7 @@ export class Storage {
     run: Transaction<T>,
     isRepeatable = false,
   ): Promise<T> {
-    const checked = typed(async (tables) => {
+    const checked = this.#typed(async (tables) => {
       if (names.includes('record')) await this.clientIn(tables)
       return run(tables)
     })
@@ -147,7 +149,9 @@ export class Storage {
 
   /** Changes the rows of the table `record` that belong to all users of the device, and so outlive an erase. */
   changeShared<T>(run: Transaction<T>): Promise<T> {
-    return this.withEviction(() => this.#run((engine) => engine.change(['record'], typed(run))))
+    return this.withEviction(() =>
+      this.#run((engine) => engine.change(['record'], this.#typed(run))),
+    )
   }
 
   /** True if the storage is open, and is of a kind that has {@link Engine.putAtOnce}. */
@@ -174,7 +178,7 @@ export class Storage {
 
   /** Deletes rows, as {@link Engine.purge} does. */
   async purge(names: readonly TableName[], run: Transaction<void>): Promise<void> {
-    const step = typed(run)
+    const step = this.#typed(run)
     const purge = (engine: Engine) => {
       // An erase must cover those rows too.
       engine.repeatPuts?.()
@@ -274,6 +278,13 @@ export class Storage {
     }
   }
 
+  #typed<T>(run: Transaction<T>): Step<T> {
+    return async (tables) => {
+      this.beforeTransaction?.()
+      return run(rowsIn(tables))
+    }
+  }
+
   #engine(): Promise<Engine> {
     if (this.#opening === undefined) {
       const opening = this.#connect((engine) => this.#initialise(engine))
@@ -288,7 +299,7 @@ export class Storage {
 
   async #initialise(engine: Engine, startsAnew = false): Promise<Engine> {
     const writes = startsAnew ? [] : this.backup
-    const create = typed(async ({ client, outbox, refused }) => {
+    const create = this.#typed(async ({ client, outbox, refused }) => {
       const found = await client.get(CLIENT_KEY)
       if (this.mayBeErased && !startsAnew) return
       // A database that the browser had closed may have been reused meanwhile. The next transaction must notice that.
@@ -318,8 +329,4 @@ function newRecord(id: string): ClientRecord & { key: typeof CLIENT_KEY } {
 /** Identifies a storage from its creation to its erase, across all reuses. */
 function originOf({ reusedFrom, firstClient }: ClientRecord): string {
   return reusedFrom ?? firstClient ?? ''
-}
-
-function typed<T>(run: Transaction<T>): Step<T> {
-  return (tables) => run(rowsIn(tables))
 }
