@@ -92,6 +92,33 @@ test.each<[string, string[][], Options, RegExp?]>([
   ['such details and no empty line', [ACCOUNT, ...TABLE], {}, TWO_HEADERS],
   ['details wider than the table', [[...ACCOUNT, 'x'], ...TABLE], {}, /--header-line 2/],
   ['such details above words', [ACCOUNT, [], HEADER, ['a', 'b', 'c']], {}, TWO_HEADERS],
+  [
+    'such details with amounts and dates',
+    [['Account', 'Main', 'Currency'], ['2026-03-31', 'Balance', '100.00'], ...TABLE],
+    {},
+    /--header-line 1 or --header-line 3/,
+  ],
+  [
+    'no header under an IBAN',
+    [['Account', 'DE02120300000000202051', 'EUR'], ...ROWS],
+    {},
+    NO_HEADER,
+  ],
+  [
+    'two records that are wider than the header',
+    [
+      ['Name', 'Street'],
+      ['Ada', 'Main Street'],
+      ['Bo', 'High Street', 'Bonn'],
+      ['Cy', 'Elm Street', '12'],
+      ['Di', 'Park Lane'],
+      ['Ed', 'Mill Lane'],
+    ],
+    {},
+    /--header-line 1 or --header-line 3/,
+  ],
+  ['a repeated header', [...TABLE, ...TABLE], {}, /^line 5 .*repeats the header.*--skip-lines 5/],
+  ['a repeated header left out', [HEADER, HEADER, ...ROWS], { skipLines: ['2'] }],
   ['a named header', [ACCOUNT, [], ...TABLE], { headerLine: 3 }],
   ['a named header that is empty', [ACCOUNT, [], ...TABLE], { headerLine: 2 }, /no row begins/],
   [
@@ -167,6 +194,13 @@ test.each<[string, string, Options, unknown[] | RegExp]>([
   ['a.csv', 'a,b\nx,y,z', { columns: ['a'] }, /field 3 has no name/],
   ['a.csv', 'Stock, March\na,b,n\nx, y,1', { columns: ['b'] }, [{ b: ' y' }]],
   ['a.csv', 'id,n\nx,n/a\ny,2', { columns: ['n'] }, [{ n: 'n/a' }, { n: '2' }]],
+  [
+    'a.csv',
+    'a,m,n\nx,1,2\ny,NA,NA\nz,3,4',
+    { columns: ['a'] },
+    [{ a: 'x' }, { a: 'y' }, { a: 'z' }],
+  ],
+  ['a.csv', 'a\nb\na', { allRows: true }, [{ a: 'b' }, { a: 'a' }]],
   // Numbers that can be read in two ways.
   [
     'a.csv',

@@ -1,12 +1,12 @@
 import { skerryError } from '../../../core/errors.ts'
 import { excerpt } from '../../../core/errors/excerpt.ts'
 import { escapeLine } from '../../output.ts'
-import { filled, isNumeric, type TableLine } from './row.ts'
+import { filled, isNumeric, isSameRow, type TableLine } from './row.ts'
 
 const SHOWN_LINES = 8
 
-/** Matches a date or amount with letters in it, such as `1 Mar 2026` or `EUR 12.50`. */
-const DATE_OR_AMOUNT = /^(\p{L}{2,3})?[^\p{L}\d]*\d+\D+\d/u
+/** Matches a date, amount or account number with letters in it, such as `1 Mar 2026`, `EUR 12.50` or an IBAN. */
+const VALUE_WITH_LETTERS = /^(\p{L}{2,3})?[^\p{L}\d]*(\d+\D+\d|\d{8})/u
 
 export interface HeaderOptions {
   readonly id?: string | undefined
@@ -26,14 +26,13 @@ export function findHeader(
 ): TableLine {
   const namesId = ({ cells }: TableLine) =>
     cells.some((cell) => cell.trim().toLowerCase() === id.toLowerCase())
-  // With a word above it, the line may be a record under a header that lacks a heading.
-  const isClearAbove = (at: number, column: number) =>
-    afterGap.has(lines[at]!) || lines.slice(0, at).every(({ cells }) => !cells[column]?.trim())
+  const opensTable = (at: number, column: number) =>
+    afterGap.has(lines[at]!) || opensColumn(lines, at, column)
   const sure = lines.findLastIndex(
     (line, at) =>
       isWiderThanAbove(lines, at) &&
       !hasValue(line) &&
-      (namesId(line) || findValueColumns(lines, at).some((column) => isClearAbove(at, column))),
+      (namesId(line) || findValueColumns(lines, at).some((column) => opensTable(at, column))),
   )
   const index = Math.max(sure, countTitles(lines, namesId))
   const header = lines[index]!
@@ -41,11 +40,11 @@ export function findHeader(
 
   const rival = lines.find((line, at) => {
     const isNarrow = width(line) < (at === 1 ? Math.min(2, width(header)) : 2)
-    if (at <= index || isNarrow || hasValue(line)) return false
+    if (at <= index || isNarrow || hasValue(line) || isSameRow(line, header)) return false
     if (namesId(header) && !hasValue(header) && !namesId(line)) return false
     const next = lines[at + 1]
     const opensBlock = afterGap.has(line) && next !== undefined && !afterGap.has(next)
-    return opensBlock || findValueColumns(lines, at).length > 0
+    return opensBlock || findValueColumns(lines, at).length > 0 || resemblesHeader(lines, at)
   })
   if (rival !== undefined) {
     const flags = `--header-line ${header.line} or --header-line ${rival.line}`
@@ -103,6 +102,23 @@ function findValueColumns(lines: readonly TableLine[], at: number): number[] {
   })
 }
 
+/**
+ * True if a column is empty above this line, and mostly filled below it. Otherwise the line may be a record that has a
+ * field too many, or whose heading is missing.
+ */
+function opensColumn(lines: readonly TableLine[], at: number, column: number): boolean {
+  const cells = lines.map((line) => line.cells[column] ?? '')
+  const below = cells.slice(at + 1)
+  return filled(cells.slice(0, at)).length === 0 && 2 * filled(below).length >= below.length
+}
+
+/** True if a line has different words above several values. A record's marks for missing values are alike. */
+function resemblesHeader(lines: readonly TableLine[], at: number): boolean {
+  const below = lines[at + 1]?.cells ?? []
+  const words = filled(lines[at]!.cells.filter((_, column) => isValue(below[column] ?? '')))
+  return new Set(words).size > 1
+}
+
 function isWiderThanAbove(lines: readonly TableLine[], at: number): boolean {
   const own = width(lines[at]!)
   return lines.slice(0, at).every((line) => width(line) < own)
@@ -117,5 +133,5 @@ function hasValue({ cells }: TableLine): boolean {
 }
 
 function isValue(cell: string): boolean {
-  return isNumeric(cell) || DATE_OR_AMOUNT.test(cell)
+  return isNumeric(cell) || VALUE_WITH_LETTERS.test(cell)
 }

@@ -2,7 +2,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { describeLine, findHeader, headerFault } from './header.ts'
 import { plainName } from './plain-name.ts'
-import { filled, isNumeric, lineFault, type TableLine } from './row.ts'
+import { filled, isNumeric, isSameRow, lineFault, type TableLine } from './row.ts'
 
 export interface LayoutOptions {
   readonly id?: string | undefined
@@ -48,16 +48,19 @@ export function layoutOf(all: readonly TableLine[], file: string, options: Layou
     throw headerFault(file, header.line, why, all)
   }
   if (records.length > 1 && !options.allRows) {
-    const unsure = (line: number, kind: string, skip: string | number): Error =>
-      lineFault(
-        file,
-        line,
-        `it looks like a row of ${kind}; say --skip-lines ${skip} to leave it out, or --all-rows`,
-      )
+    const unsure = (line: number, why: string, skip: string | number = line): Error =>
+      lineFault(file, line, `${why}; say --skip-lines ${skip} to leave it out, or --all-rows`)
+    const repeated = records.find((record) => isSameRow(record, header))
+    if (repeated) throw unsure(repeated.line, 'it repeats the header')
     const first = records[0]!
     const last = records.at(-1)!
-    if (isUnits(first, header)) throw unsure(first.line, 'units', first.line)
-    if (isTotal(last)) throw unsure(last.line, 'totals', last === all.at(-1) ? 'last' : last.line)
+    if (isUnits(first, header)) throw unsure(first.line, 'it looks like a row of units')
+    if (isTotal(last))
+      throw unsure(
+        last.line,
+        'it looks like a row of totals',
+        last === all.at(-1) ? 'last' : last.line,
+      )
   }
   return layout
 }

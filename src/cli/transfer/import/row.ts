@@ -58,6 +58,13 @@ export function isNumeric(cell: string): boolean {
   return /\d/.test(cell) && !/\p{L}/u.test(cell)
 }
 
+export function isSameRow(a: TableLine, b: TableLine): boolean {
+  return (
+    a.cells.every((cell, at) => cell.trim() === (b.cells[at] ?? '').trim()) &&
+    filled(a.cells).length === filled(b.cells).length
+  )
+}
+
 export function filled(cells: readonly string[]): string[] {
   return cells.filter((cell) => cell.trim() !== '')
 }
