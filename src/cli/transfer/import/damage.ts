@@ -119,13 +119,14 @@ function isRounded(exact: number, read: number, digits: number): boolean {
   )
 }
 
-/** True if a date in a local form, such as `31.01.2026` or `1/31/26`, has the parts of one in ISO form. */
+/** True if a date in a local form, such as `31.01.2026` or `1/31/26`, can be read as one in ISO form. */
 function isSameDate(iso: string, text: string): boolean {
-  const partsOf = (date: string) =>
-    date
-      .split(/[-./]/)
-      .map((part) => Number(part) % 100)
-      .sort()
-      .join()
-  return /^\d{1,4}([./])\d{1,2}\1\d{1,4}$/.test(text) && partsOf(iso) === partsOf(text)
+  const [year = 0, month, day] = iso.split('-').map(Number)
+  const cell = text.split(/[./]/).map(Number).join()
+  const readings = [year, year % 100].flatMap((shown) => [
+    [shown, month, day],
+    [day, month, shown],
+    ...(text.includes('/') ? [[month, day, shown]] : []),
+  ])
+  return readings.some((parts) => parts.join() === cell)
 }
