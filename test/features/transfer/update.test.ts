@@ -23,6 +23,21 @@ test('an exported table that is corrected in one cell rolls back no counter', as
   ])
 })
 
+test.each([[['--update']], [[]]])(
+  'an import with %j asks before it passes over a damaged cell',
+  async (flags) => {
+    const { state, command, held } = await shop()
+    await state.set('articles/3', { id: '3', zip: '01067', name: 'Pen' })
+    const args = command('id,zip,name\n3,1067,Biro\n', ...flags)
+    const { code, stderr } = await run(args)
+    expect(stderr).toMatch(/keeps the stored value "zip".*--yes/s)
+    expect(code).toBe(1)
+    expect((await held())[2]).toMatchObject({ zip: '01067', name: 'Pen' })
+    await run([...args, '--yes'])
+    expect((await held())[2]).toMatchObject({ zip: '01067', name: 'Biro' })
+  },
+)
+
 test('an invalid file or flag is refused, and writes nothing', async () => {
   const { command, held } = await shop()
   for (const [text, flags, why] of [

@@ -38,7 +38,7 @@ export interface Effects {
   readonly sentences: readonly string[]
   /** The lines of a table that summarises the changes to each field. */
   readonly fields: readonly string[]
-  /** True if the import removes a field, or may undo a write or damage a value. */
+  /** True if the import removes a field, passes over a cell, or may undo a write or damage a value. */
   readonly takesAway: boolean
 }
 
@@ -116,7 +116,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       ...losses,
       ...advice,
     ],
-    takesAway: losses.length > 0,
+    takesAway: losses.length > 0 || !damaged.isEmpty,
   }
 }
 
@@ -246,7 +246,7 @@ export function updating(
       ...unchecked,
       ...losses,
     ],
-    takesAway: losses.length > 0 || mayUndo,
+    takesAway: losses.length > 0 || mayUndo || !damaged.isEmpty,
   }
 }
 
@@ -365,6 +365,10 @@ function totals(records: readonly PathRecord[], compared: Compared, changes: num
 /** Counts for each field the entries in which something happens to it. */
 class Fields {
   readonly #entries = new Map<string, number>()
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0
+  }
 
   add(names: Names): void {
     const name = quoted(names)
