@@ -42,6 +42,9 @@ function createDecoder(encoding = 'utf-8'): (piece?: Uint8Array) => string {
     }
     // UTF-16 can be valid in another encoding, with a NUL beside each letter.
     if (text.includes('\0')) throw new EncodingError(decoder.encoding, ', since it has a NUL byte')
+    // UTF-16 in the other byte order is valid too, apart from its mark.
+    if (decoder.encoding === 'utf-16le' && text.startsWith('\ufffe'))
+      throw new EncodingError(decoder.encoding, ' but UTF-16BE')
     return text
   }
 }

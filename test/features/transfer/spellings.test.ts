@@ -40,6 +40,7 @@ const TEXTS = {
 }
 
 const utf16 = (text: string) => Buffer.from(text.replaceAll('\n', '\r\n'), 'utf16le')
+const bigEndian = (text: string) => utf16(`\ufeff${text}`).swap16()
 const western = (text: string) => Buffer.from(text.replace('€', '\x80'), 'latin1')
 const NOT_UTF8 = /it is not UTF-8 text.*save it as UTF-8, or pass --encoding/
 
@@ -53,6 +54,13 @@ test.each<[string, (text: string) => string | Buffer, Options, RegExp?]>([
   ['in UTF-16', (text) => utf16(`\ufeff${text}`), {}, NOT_UTF8],
   ['in UTF-16 that is named', (text) => utf16(`\ufeff${text}`), { encoding: 'utf-16' }],
   ['in UTF-16 under a wrong name', utf16, { encoding: 'cp1252' }, /has a NUL.*--encoding/],
+  [
+    'in UTF-16BE under the name utf-16',
+    bigEndian,
+    { encoding: 'utf-16' },
+    /but UTF-16BE.*--encoding/,
+  ],
+  ['in UTF-16BE that is named', bigEndian, { encoding: 'utf-16be' }],
   ['in Windows-1252', western, {}, NOT_UTF8],
   ['in Windows-1252 that is named', western, { encoding: 'cp1252' }],
   [
