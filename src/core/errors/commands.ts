@@ -114,7 +114,7 @@ export const commandErrors = {
     status: 400,
     message: (file: string, line: number, why: string, firstLines?: string) =>
       `line ${line} of '${file}' can't be imported: ${why}; nothing was written` +
-      (firstLines === undefined ? '' : `. The file begins:\n${firstLines}`),
+      (firstLines === undefined ? '' : `. The file begins with ${firstLines}`),
   },
   DIR_NOT_EMPTY: {
     status: 409,

@@ -86,7 +86,7 @@ test.each([
 ])('CSV with %s', async (_, text) => expect(await read('a.csv', text)).toEqual(RECORDS))
 
 const TWO_HEADERS =
-  /pass --header-line 1 or --header-line \d.*\n {2}1: Account \| DE00 1234 \| EUR\n/
+  /pass --header-line 1 or --header-line \d.* line 1 'Account \| DE00 1234 \| EUR', line \d 'Date/
 const NO_HEADER = /no header, since '.*' looks like a value; name the columns by --headings/
 const RENAMED = { headerLine: 1, headings: HEADER }
 

@@ -76,8 +76,8 @@ export function headerFault(
 ): Error {
   const shown = lines
     .filter((each, at) => at < SHOWN_LINES || each.line === line)
-    .map((each) => `  ${each.line}: ${describeLine(each)}`)
-  return skerryError('FILE_INVALID', file, line, why, shown.join('\n'))
+    .map((each) => `line ${each.line} '${describeLine(each)}'`)
+  return skerryError('FILE_INVALID', file, line, why, shown.join(', '))
 }
 
 export function describeLine({ cells }: TableLine): string {
