@@ -16,6 +16,8 @@ import { type Draft, jsonText, type Written } from './writes.ts'
 /** The time for which the guesses of calls may hold up a write. */
 const MAX_GUESS_MS = 1000
 
+const NO_GUESS = Symbol()
+
 /** The time that all guesses of a client have taken so far. */
 const guessedMs = new WeakMap<object, number>()
 
@@ -163,24 +165,20 @@ async function guessOf(
   device: DeviceReads,
   run: (read: Reads) => Returned<Draft>,
 ): Promise<Draft[]> {
-  let lacksData = false
   let openReads = 0
   let hasEnded = false
-  async function whole<T extends object>(ask: () => Promise<T | undefined> | false): Promise<T> {
+  let giveUp!: () => void
+  const gaveUp = new Promise<typeof NO_GUESS>((resolve) => (giveUp = () => resolve(NO_GUESS)))
+  /** A read that can't be answered never settles: the function may not be awaiting it yet, and so miss a rejection. */
+  async function whole<T extends object>(ask: () => Promise<T | undefined | false>): Promise<T> {
     openReads++
-    try {
-      const found = await ask()
-      if (!found || ('complete' in found && found.complete === false))
-        throw clientError('OFFLINE', 'the action needs data that is not on this device')
-      return found
-    } catch (error) {
-      lacksData = true
-      throw error
-    } finally {
-      openReads--
-      // As on the node, no code goes on after a read that has outlived its function.
-      if (hasEnded) await new Promise(() => undefined)
-    }
+    // The node reports what is wrong with a read.
+    const found = await ask().catch(() => undefined)
+    openReads--
+    if (!found || ('complete' in found && found.complete === false)) giveUp()
+    // As on the node, no code goes on after a read that has outlived its function.
+    else if (!hasEnded) return found
+    return new Promise(() => undefined)
   }
   async function find(path: string, options?: ListQuery) {
     const found = await device.find(targetFor(path, options))
@@ -189,19 +187,18 @@ async function guessOf(
   }
   // The node reports a `get` of a glob, and a `list` of a path.
   const read = {
-    get: async (path: string) => (await whole(() => !isGlob(path) && find(path)))[0] ?? null,
-    list: (glob: string, options?: ListQuery) => whole(() => isGlob(glob) && find(glob, options)),
+    get: async (path: string) => (await whole(async () => !isGlob(path) && find(path)))[0] ?? null,
+    list: (glob: string, options?: ListQuery) =>
+      whole(async () => isGlob(glob) && find(glob, options)),
     count: (glob: string, options?: CountQuery) =>
-      whole(() => device.count(targetFor(glob, { ...options, count: true }))),
+      whole(async () => device.count(targetFor(glob, { ...options, count: true }))),
   } as Reads
   try {
-    const writes = await run(read)
+    const writes = await Promise.race([gaveUp, run(read)])
+    if (writes === NO_GUESS) return []
     refuseMistake(returnedMistake(writes, openReads))
-    if (lacksData || writes.length >= MAX_BATCH_WRITES || !writes.every(isShowable)) return []
+    if (writes.length >= MAX_BATCH_WRITES || !writes.every(isShowable)) return []
     return writes.map(({ op, path, data }) => ({ op, path, data }))
-  } catch (error) {
-    if (lacksData) return []
-    throw error
   } finally {
     hasEnded = true
   }

@@ -60,6 +60,20 @@ test('a guess never asks the node, and while connected reads no entry that is no
   expect([socket().all('get').length, delivered()]).toEqual([1, ['set _skerry/call/book']])
 })
 
+test('a read of what the device lacks ends the guess, and leaves no rejection that nobody handles', async () => {
+  const { client, delivered } = await connectedClient()
+  const settled = vi.fn()
+  const book: Action<unknown> = {
+    async run(read) {
+      await Promise.all([SEAT, 'prices/a'].map((path) => read.get(path).then(settled, settled)))
+      return []
+    },
+  }
+  void runAction(client, 'book/*', book, {})
+  await pass()
+  expect([settled.mock.calls, delivered()]).toEqual([[], ['set _skerry/call/book']])
+})
+
 test('guesses that hang hold up their calls and later writes for a second in all', async () => {
   const { client } = await scriptedClient({ offline: true })
   for (let left = 3; left > 0; left--) void runAction(client, 'ship/*', hanging, {})
