@@ -155,6 +155,19 @@ test('a refusal or a write that nobody awaits does not end the process, but othe
   expect(actionFailed.mock.lastCall).toMatchObject([{ error: mistake('after it had returned') }])
 })
 
+test('a read that fails while the function awaits another does not end the process', async () => {
+  const env = Object.assign(new VirtualEnv(), { containRejection })
+  const { run, call } = await node({ env })
+  run.mockImplementation(async (read) => {
+    for (const reading of [read.get('customers/'), read.get('items/')]) await reading
+    return DONE
+  })
+  const fatal = await findFatalRejections(async () => {
+    expect(await outcomeOf(call)).toBe('ACTION_FAILED')
+  })
+  expect(fatal).toEqual([])
+})
+
 test.for<[string, (values: ValueState) => Promise<unknown>, string]>([
   ['set', (values) => values.set('a', 2), 'return its writes'],
   ['push', (values) => values.push('b/*', 2), 'return its writes'],
@@ -404,6 +417,7 @@ test.for<[(task: Task) => unknown, string]>([
 test.for<[string, (task: Task) => ValueWrite]>([
   ['a copy', (task) => ({ op: 'set', path: 'archive/1', data: { ...task } })],
   ['a string', ({ order }) => ({ op: 'push', path: 'archive/*', data: `No. ${order}` })],
+  ['a BigInt', ({ order }) => ({ op: 'push', path: 'archive/*', data: `${BigInt(order)}` })],
   ['a path', ({ order }) => ({ op: 'set', path: `archive/${order}`, data: 1 })],
   ['a condition', ({ order }) => ({ op: 'delete', path: 'lines/*', where: { order } })],
 ])('a rounded number in %s fails the function', async ([, write]) => {
@@ -411,6 +425,26 @@ test.for<[string, (task: Task) => ValueWrite]>([
     'CALL_MISTAKEN',
     ['tasks/1 {"order":1234567890123456789}'],
   ])
+})
+
+test('entries with consecutive long ids can be moved, though one id is the rounded form of another', async () => {
+  const { state, values } = await node()
+  const ids = ['9007199254740992', '9007199254740993']
+  for (const id of ids) await state.set(`tasks/${id}`, `{"order":${id}}`)
+  const move = (name: (task: { index: string; data: Task }) => unknown) =>
+    outcomeOf(() =>
+      values.transaction(async (read) =>
+        (await read.list<Task>('tasks/*')).flatMap((task): ValueWrite[] => [
+          { op: 'set', path: `archive/${String(name(task))}`, data: task.data },
+          { op: 'delete', path: task.path },
+        ]),
+      ),
+    )
+  expect(await move(({ data }) => data.order)).toBe('CALL_MISTAKEN')
+  expect(await move(({ index }) => index)).toBe('ok')
+  expect((await state.list('*/*')).map(({ path, data }) => `${path} ${data}`)).toEqual(
+    ids.map((id) => `archive/${id} {"order":${id}}`),
+  )
 })
 
 test("an action's schema is awaited, within the time of the call", async () => {

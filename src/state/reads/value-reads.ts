@@ -30,7 +30,7 @@ interface Parts {
 export interface ReadObserver {
   /** Throws to fail the read. */
   beforeParse(entries: readonly Entry[]): void
-  parsed(text: string, value: unknown): void
+  parsed(entry: Entry, value: unknown): void
 }
 
 /** Reads entries as plain values, and refuses the mistakes in the arguments. */
@@ -74,7 +74,7 @@ export class ValueReads {
     this.#observer?.beforeParse(entries)
     return entries.map((entry) => {
       const value = this.versioned<T>(entry)
-      this.#observer?.parsed(entry.data!, value.data)
+      this.#observer?.parsed(entry, value.data)
       return value
     })
   }

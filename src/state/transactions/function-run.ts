@@ -85,7 +85,7 @@ export class FunctionRun {
   #createReads(): Reads {
     const source = this.#parts.source.observed({
       beforeParse: (entries) => this.#holdEntries(entries),
-      parsed: (text, value) => this.#rounded.note(text, value),
+      parsed: (entry, value) => this.#rounded.note(entry, value),
     })
     return {
       get: (path) => this.#read(path, undefined, () => source.get(path)),
@@ -115,7 +115,8 @@ export class FunctionRun {
         (found) => settle(() => resolve(found)),
         (error: Error) =>
           settle(() => {
-            if (this.lacksRoom) env.containRejection?.(error)
+            // The function may be awaiting another read, and a caller's argument must not end the process.
+            env.containRejection?.(error)
             reject(error)
           }),
       )

@@ -1,3 +1,4 @@
+import type { Entry } from '../../core/entry.ts'
 import { stringEnd } from '../../core/json.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { exactJson } from '../../core/query/target.ts'
@@ -14,13 +15,18 @@ const LONG_NUMBER = /\d[\d.]{15,}(?:e[+-]\d+)?/g
 export class RoundedNumbers {
   /** The numbers as they are printed after parsing, without their signs. */
   readonly #printed = new Set<string>()
-  /** The stored text of each parsed value that has such a number. */
-  readonly #texts = new WeakMap<object, string>()
+  /** The entry of each parsed value that has a long number. */
+  readonly #entries = new WeakMap<object, Entry>()
+  /** The paths of those entries whose data has been written, as before the delete of a move. */
+  readonly #copied = new Set<string>()
 
-  note(text: string, value: unknown): void {
-    const rounded = findRounded(text)
-    for (const number of rounded) this.#printed.add(`${Math.abs(Number(number))}`)
-    if (rounded.length > 0 && isObject(value)) this.#texts.set(value, text)
+  note(entry: Entry, value: unknown): void {
+    if (!SUSPECT.test(entry.data!)) return
+    if (isObject(value)) this.#entries.set(value, entry)
+    for (const number of findRounded(entry.data!).map(Number)) {
+      this.#printed.add(`${number}`)
+      if (Number.isInteger(number)) this.#printed.add(`${BigInt(number)}`)
+    }
   }
 
   /**
@@ -30,17 +36,24 @@ export class RoundedNumbers {
    */
   restore(request: WriteRequest, data: unknown): WriteRequest {
     if (this.#printed.size === 0) return request
-    const stored = isObject(data) ? this.#texts.get(data) : undefined
-    const exact = stored === undefined ? request : { ...request, data: printLike(stored, data) }
+    const source = isObject(data) ? this.#entries.get(data) : undefined
+    if (source) this.#copied.add(source.path)
+    const exact = source ? { ...request, data: printLike(source.data!, data) } : request
     const json = exact.op === 'delete' ? exactJson(exact.where ?? null) : exact.data
-    // A long number may also have become a part of a path or a string.
-    const numbers = [...listNumbers(json), ...(`${exact.path} ${json}`.match(LONG_NUMBER) ?? [])]
-    if (numbers.some((number) => this.#printed.has(number)))
+    // Among consecutive ids, the exact number of one entry is the rounded number of another.
+    const own = new Set(source && listUses(source.path, source.data!))
+    const path = exact.op === 'delete' && this.#copied.has(exact.path) ? '' : exact.path
+    if (listUses(path, json).some((number) => this.#printed.has(number) && !own.has(number)))
       refuseMistake(
         'a write has a number that lost digits when the function read it; write the data of the entry as it was read, or store such numbers as strings',
       )
     return exact
   }
+}
+
+/** Lists the numbers of a write, and the long ones that are a part of its path or of a string. */
+function listUses(path: string, json: string): string[] {
+  return [...listNumbers(json), ...(`${path} ${json}`.match(LONG_NUMBER) ?? [])]
 }
 
 /** Lists the numbers of a JSON text that parsing changes, without their signs. */
