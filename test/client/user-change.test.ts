@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ClientOptions } from '../../src/client.ts'
+import { type ClientOptions, runAction } from '../../src/client.ts'
 import { tokenOf } from '../../src/sim/tills/users.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
 import { LastingEngine } from './offline/lasting.ts'
@@ -85,6 +85,18 @@ test('without a node, listeners lose the previous value after 1 s', async () => 
   await socket().end()
   await pass(1)
   expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
+test('a guess may not set an entry that has vanished with the previous user', async () => {
+  const { client, socket, answerWatch, signIn } = await pageOfAda({ offline: true })
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await answerWatch(FORBIDDEN)
+  const run = () => [{ op: 'set', path: 'notes/1', data: 'default' } as const]
+  const result = runAction(client, 'start/*', { run }, {}).catch((error: unknown) => error)
+  await pass()
+  expect(socket().all('deliver')).toEqual([])
+  expect(await result).toMatchObject({ code: 'SKERRY_VALUE_WITHDRAWN' })
 })
 
 test('signIn waits for a slow storage even if the connection fails first', async () => {

@@ -70,6 +70,18 @@ test.for<[string, (firm: Firm) => Promise<unknown>]>([
   ],
   ['a set', ({ values }) => values.set('van', { left: 28 })],
   [
+    'the revert of a mistaken count',
+    async ({ values, state, env, pass }) => {
+      await values.transaction(() => [COUNT])
+      await pass(1000)
+      const since = env.now()
+      await values.patch('van', { left: 0 })
+      await pass(1000)
+      const mistake = { since, until: env.now() - 1n }
+      await state.parts.reverter.page({ pattern: 'van', mistake, isDryRun: false })
+    },
+  ],
+  [
     'the same device',
     ({ deliver, store }) => deliver('f'.repeat(16) + ADA.slice(16), store.time(), PATCH),
   ],
@@ -100,6 +112,13 @@ test('the addition counts on top of a count that its device had seen, by a slow 
   const { values, deliverLate, van } = await firm()
   const { updated } = await values.patch('van', { left: 28 })
   expect(await deliverLate(undefined, `,"seen":${updated},"serial":1`)).toEqual(RAN)
+  expect(await van()).toMatchObject({ left: 26 })
+})
+
+test('the addition counts on top of a count if a clock has been corrected since the call', async () => {
+  const { values, deliverLate, van } = await firm()
+  await values.patch('van', { left: 28 })
+  expect(await deliverLate(undefined, ',"stepMs":120000')).toEqual(RAN)
   expect(await van()).toMatchObject({ left: 26 })
 })
 

@@ -85,6 +85,21 @@ test("a waiting write stays its user's while only a node can tell whose the next
   expect(await deliveredAs('ada')).toEqual([1])
 })
 
+test('a call fails if its user changes during its guess, also on a shared device', async () => {
+  const { client, socket, signIn, resume, deliveredAs } = await slowPage(ADA, { device: true })
+  await resume()
+  await socket().greet({ principal: 'ada' })
+  let finish!: (writes: []) => void
+  const run = () => new Promise<[]>((resolve) => (finish = resolve))
+  const result = runAction(client, 'sell/*', { run }, 1).catch((error: unknown) => error)
+  await pass()
+  await signIn(BOB)
+  finish([])
+  await pass()
+  expect(await deliveredAs('bob')).toEqual([])
+  expect(await result).toMatchObject({ code: 'SKERRY_USER_CHANGED' })
+})
+
 test('waiting writes keep their order if the client connects between them', async () => {
   const { client, socket, resume } = await slowPage(ADA)
   void client.set('sales/1', 1)
