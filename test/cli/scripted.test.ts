@@ -299,9 +299,9 @@ describe('import --into', () => {
 
   test.each([
     ['a.csv', ' \n', 'a/*', 'the file is empty'],
-    ['a.csv', 'id,n\nabc,\0', 'a/*', 'it is not a text file'],
-    ['a.csv', 'id,n,n\n1,2,3', 'a/*', "two columns are called 'n'"],
-    ['a.csv', 'id,n,n\n1,2,3', 'a/* --columns id,n', "two columns are called 'n'"],
+    ['a.csv', 'id,n\nabc,\0', 'a/*', 'it has a NUL byte'],
+    ['a.csv', 'id,n,n\n1,2,3', 'a/*', "columns 2 and 3 share the heading 'n'"],
+    ['a.csv', 'id,n,n\n1,2,3', 'a/* --columns id,n', "columns 2 and 3 share the heading 'n'"],
     ['a.csv', 'id,n,N\n1,2,3', 'a/* --number x', 'the header has'],
     ['a.json', '7', 'a/*', 'an array or object'],
     ['a.json', '[{"id":true}]', 'a/*', 'neither text nor a number'],
