@@ -64,6 +64,7 @@ test('a client is greeted with all that it needs, and gets the time on request',
       pieces: true,
       alone: true,
       conditions: true,
+      stops: true,
     },
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
