@@ -116,6 +116,8 @@ export interface BuiltInFeature extends Feature {
   hasFiles?(entry: Entry): Promise<boolean>
   /** Removes the unused files that a deleted user has sent, without the usual wait. */
   collectFilesOf?(user: string): Promise<void>
+  /** Lists those of the users who have sent a file, or a part of one, that the node still has. */
+  findFileSenders?(users: readonly string[]): Promise<string[]>
   migrationReports?(): readonly MigrationReport[]
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]

@@ -6,6 +6,8 @@ export interface AccountsContext extends NodeContext {
   forgetDevicesOf(user: string): Promise<void>
   /** Removes the unused files that a deleted user has sent. */
   collectFilesOf(user: string): Promise<void>
+  /** Lists those of the users who have sent a file, or a part of one, that the node still has. */
+  findFileSenders(users: readonly string[]): Promise<string[]>
 }
 
 /** The internals of each node that has no accounts yet. */
@@ -22,6 +24,12 @@ export const accounts: Plugin = {
         forgetDevicesOf: (user) => devices.forget(user),
         async collectFilesOf(user) {
           for (const feature of features) await feature.collectFilesOf?.(user)
+        },
+        async findFileSenders(users) {
+          const senders: string[][] = []
+          for (const feature of features)
+            senders.push((await feature.findFileSenders?.(users)) ?? [])
+          return senders.flat()
         },
       })
     },

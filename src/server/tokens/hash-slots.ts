@@ -22,13 +22,13 @@ const slots = new FairSemaphore({ total: HASH_SLOTS, each: HASH_SLOTS })
 /**
  * Runs the hash of a password once few others run. Files and the compressed messages of browsers need Node's thread
  * pool too, and would otherwise wait behind all hashes.
- * @param feature features take turns
+ * @param caller callers take turns
  */
 export async function inHashSlot<Result>(
-  feature: 'accounts' | 'users',
+  caller: string,
   hash: () => Promise<Result>,
 ): Promise<Result> {
-  const leave = await slots.take(feature, 1)
+  const leave = await slots.take(caller, 1)
   const timer = setTimeout(leave, MAX_SLOT_MS)
   try {
     return await hash()

@@ -1,8 +1,10 @@
 import type { Auth, AuthContext, BetterAuthOptions } from 'better-auth'
 import { betterAuth } from 'better-auth/minimal'
 import type { OrganizationOptions } from 'better-auth/plugins/organization'
+import type { Env } from '../../../core/env.ts'
 import { invalid } from '../../../server/options/kinds.ts'
 import { adapterOn } from './database/adapter.ts'
+import { callerPlugin } from './database/caller.ts'
 import type { Database } from './database/database.ts'
 import { deleteTrigger } from './deletion.ts'
 import { encryptionPlugin } from './encryption.ts'
@@ -12,8 +14,9 @@ import { idsPlugin } from './ids.ts'
 import { inviteLinksPlugin, type TeamApi } from './invite-links.ts'
 import type { MailFailures } from './mail-failures.ts'
 import { watchingSenders } from './mail-senders.ts'
+import type { Mailboxes } from './mailboxes.ts'
 import { type AccountOptions, pluginIn } from './options.ts'
-import { rateLimitWith } from './rate-limit.ts'
+import { invitationRatePlugin, rateLimitWith } from './rate-limit.ts'
 import { ADDRESS_HEADER, BASE_PATH } from './route.ts'
 import { sessionsPlugin } from './sessions.ts'
 import { toleratingStaleCookies } from './stale-cookies.ts'
@@ -28,17 +31,22 @@ const MAX_TEAMS_OF_CREATOR = 100
 const READ_MODELS = ['user', 'session', 'account', 'verification', 'member', 'invitation']
 
 interface Parts {
+  readonly env: Env
   readonly database: Database
   readonly tokens: AccountTokens
   readonly mails: MailFailures
+  /** Undefined if the app has turned the rate limits off. */
+  readonly mailboxes: Mailboxes | undefined
 }
 
 /** Configures Better Auth for a node. */
 export async function createAuth(
   given: AccountOptions,
-  { database, tokens, mails }: Parts,
+  { env, database, tokens, mails, mailboxes }: Parts,
 ): Promise<Auth> {
-  const options = toleratingStaleCookies(withGuests(watchingSenders(given, mails), database))
+  const options = toleratingStaleCookies(
+    withGuests(watchingSenders(given, mails, mailboxes), database),
+  )
   const { secret, emailAndPassword: passwords, emailVerification } = options
   const { origin, pathname } = new URL(options.baseURL + BASE_PATH)
   // The plugin reads its options at each request. That is not documented, so addresses.test.ts checks it.
@@ -77,11 +85,13 @@ export async function createAuth(
     plugins: [
       hashingPlugin(),
       ...(options.plugins ?? []),
+      callerPlugin(),
       idsPlugin(database.tables, secret),
       verificationPlugin(database.tables),
       sessionsPlugin(tokens),
       suspensionsPlugin(database.tables),
       encryptionPlugin(secret),
+      ...(mailboxes ? [invitationRatePlugin(env)] : []),
       ...(options.inviteLinks
         ? [inviteLinksPlugin(database, secret, () => auth.api as unknown as TeamApi)]
         : []),

@@ -4,8 +4,9 @@ import type { FeatureNode } from '../../../server/feature.ts'
 import { warnOperator } from '../../../server/log.ts'
 import type { AccountsContext } from '../plugin.ts'
 import type { Database } from './database/database.ts'
-import { type Row, TRANSIENT } from './database/tables.ts'
+import { CHARGED_TO, type Row, TRANSIENT } from './database/tables.ts'
 import { deleteTree } from './delete-tree.ts'
+import { DepartedGuests } from './departed-guests.ts'
 import { moveEntries } from './move-guest.ts'
 import type { AccountOptions } from './options.ts'
 
@@ -25,11 +26,12 @@ interface Parts {
   readonly onDeleted: AccountOptions['onDeleted']
 }
 
-/** Runs `onDeleted` until it has succeeded, and removes expired rows. Of a shared store, only the leading server does. */
+/** Runs `onDeleted` until it has succeeded, and removes expired rows and departed guests. Of a shared store, only the leading server does. */
 export class Cleaner {
   readonly #parts: Parts
   /** The time of the last failure of each deletion. */
   readonly #failedMs = new WeakMap<Row, number>()
+  readonly #guests: DepartedGuests
   #leads = false
   #isWanted = false
   #sweptMs = -Infinity
@@ -39,6 +41,7 @@ export class Cleaner {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#guests = new DepartedGuests(parts.database, parts.context)
   }
 
   /** The markers of the deletions whose hook has yet to succeed. */
@@ -86,6 +89,9 @@ export class Cleaner {
           emptied.push(marker)
       // Files go after all hooks, since a team that was deleted with its last member may refer to theirs.
       for (const marker of emptied) await this.#attempt(marker, () => this.#finish(marker))
+      await this.#guests
+        .removeUnused(() => this.#leads)
+        .catch((error: unknown) => this.#warn('departed guests were not removed', error))
     }
     this.#running = undefined
     if (this.#leads)
@@ -126,11 +132,13 @@ export class Cleaner {
     if (model === 'user') await context.forgetDevicesOf(id)
   }
 
-  async #finish({ id, model, linkedTo }: Row): Promise<void> {
+  async #finish(marker: Row): Promise<void> {
+    const { id, model, linkedTo } = marker
     const { database, context } = this.#parts
     // A linked guest's device may have yet to send the writes that refer to their uploads.
     if (model === 'user' && !linkedTo) await context.collectFilesOf(id)
-    await database.transact((draft) => draft.put('deleted', id, { id, model, linkedTo }))
+    const finished = { id, model, linkedTo, [CHARGED_TO]: marker[CHARGED_TO] }
+    await database.transact((draft) => draft.put('deleted', id, finished))
   }
 
   async #sweep(): Promise<void> {

@@ -3,7 +3,7 @@ import type { OrganizationOptions } from 'better-auth/plugins/organization'
 import { compareBy } from './database/adapter.ts'
 import type { DeleteTrigger } from './database/constraints.ts'
 import type { Draft } from './database/draft.ts'
-import type { Row, RowChange, Tables } from './database/tables.ts'
+import { CHARGED_TO, type Row, type RowChange, type Tables } from './database/tables.ts'
 import { linkOf, passMemberships } from './guests.ts'
 import { resume } from './suspensions.ts'
 import { rolesOfMember } from './tokens.ts'
@@ -21,8 +21,10 @@ export function deleteTrigger({
     if (!MARKED_MODELS.includes(model)) return
     const link = linkOf(row)
     // An unverified registration may have the id of a user who was lost in a restore, whose devices must not erase.
-    if (!isPending)
-      draft.put('deleted', id, { id, model, isDue: true, deletedMs: Date.now(), ...link })
+    if (!isPending) {
+      const marker = { id, model, isDue: true, deletedMs: Date.now(), ...link }
+      draft.put('deleted', id, { ...marker, [CHARGED_TO]: row[CHARGED_TO] })
+    }
     if (model === 'organization') return
     resume(draft, id)
     if (link) passMemberships(draft, constraints, { from: id, to: link.linkedTo, ownerRole })

@@ -1,6 +1,8 @@
 import type { Auth } from 'better-auth'
+import { messageOf } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { namedPlugin } from '../../../server/http/plugin.ts'
+import { warnOperator } from '../../../server/log.ts'
 import { retryAfterDamage, untilSalvaged } from '../../../server/salvage.ts'
 import type { Server } from '../../../server/server.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
@@ -12,11 +14,13 @@ import { refuseDeletedIds } from './deletion.ts'
 import { Directory } from './directory.ts'
 import { Limits } from './limits.ts'
 import { MailFailures } from './mail-failures.ts'
+import { Mailboxes } from './mailboxes.ts'
 import { addAccountMetrics } from './metrics.ts'
 import { AccountOperator } from './operator.ts'
 import { operations, operatorRoutes } from './operator-routes.ts'
 import { type AccountOptions, pluginIn } from './options.ts'
 import { authRoute } from './route.ts'
+import { Shares } from './shares.ts'
 import { logSuspensions, refuseSuspendedSessions } from './suspensions.ts'
 import { AccountTokens } from './tokens.ts'
 
@@ -30,27 +34,38 @@ export async function openAccounts(
   given: AccountOptions,
 ): Promise<Auth> {
   const options = { ...given, baseURL: given.baseURL.replace(/\/+$/, '') }
-  const { store } = context
+  const { store, env } = context
   const authentication = context.accessControl.tokens as Authentication
   const database = new Database(store)
   const { tables } = database
   const hasBans = pluginIn(options, 'admin') !== undefined
-  const tokens = new AccountTokens({ store, tables, authentication, hasBans }, options)
-  tokens.check(authentication.file!.file)
   const limits = new Limits(tables, options.maxUsers)
-  database.onCommit = (changes) => {
+  const shares = new Shares(limits.maxCharacters)
+  const tokens = new AccountTokens({ store, tables, authentication, shares, hasBans }, options)
+  tokens.check(authentication.file!.file)
+  database.onCommit = (draft) => {
+    const { changes } = draft
     refuseDeletedIds(tables, changes)
     refuseSuspendedSessions(tables, changes)
+    shares.enforce(draft)
     limits.admit(changes)
   }
   await retryAfterDamage(
     () => tables.open(),
     context.options.logger,
-    () => untilSalvaged(store, context.env),
+    () => untilSalvaged(store, env),
   )
 
   const mails = new MailFailures()
-  const auth = await createAuth(options, { database, tokens, mails })
+  const warnOfMail = (error: unknown) =>
+    warnOperator(
+      context.options.logger,
+      { err: error },
+      `a delayed mail has failed: ${messageOf(error)}`,
+    )
+  const mailboxes =
+    options.rateLimit?.enabled === false ? undefined : new Mailboxes(env, warnOfMail)
+  const auth = await createAuth(options, { env, database, tokens, mails, mailboxes })
   const { adapter } = await auth.$context
   const cleaner = new Cleaner({ node, context, database, adapter, onDeleted: options.onDeleted })
   tables.onChange = (changes) => {
@@ -86,7 +101,10 @@ export async function openAccounts(
     status: () => ({ users: limits.users, pendingDeletions: cleaner.due.length }),
     diagnose: () => ({ findings: [...findings(node.id, cleaner, limits, mails)] }),
     start: () => cleaner.start(),
-    stop: () => cleaner.stop(),
+    stop() {
+      mailboxes?.close()
+      return cleaner.stop()
+    },
   })
   authentication.addAccounts(tokens)
   return auth
@@ -95,7 +113,7 @@ export async function openAccounts(
 function* findings(
   id: string,
   { stuck }: Cleaner,
-  { usage }: Limits,
+  limits: Limits,
   { problem }: MailFailures,
 ): Generator<Finding> {
   if (stuck.length > 0) {
@@ -115,7 +133,8 @@ function* findings(
         'Check the mail server. The log has the errors. This finding clears once a mail is sent.',
     }
   }
-  if (usage >= NEARLY_FULL) {
+  if (limits.hasReached(NEARLY_FULL)) {
+    const { usage } = limits
     yield {
       kind: 'other',
       urgency: usage >= 1 ? 'now' : 'later',

@@ -1,6 +1,7 @@
 import { getHeapStatistics } from 'node:v8'
 import { APIError } from 'better-auth/api'
 import { type RowChange, sizeOf, type Tables } from './database/tables.ts'
+import { findDepartedGuests } from './departed-guests.ts'
 
 const DEFAULT_MAX_USERS = 100_000
 
@@ -9,9 +10,10 @@ const HEAP_SHARE = 1 / 32
 
 /** Bounds the memory of the tables. Each has its own limit, so that users can still sign in when teams are refused. */
 export class Limits {
+  /** The room of one table, in characters of JSON. */
+  readonly maxCharacters: number
   readonly #tables: Tables
   readonly #maxUsers: number
-  readonly #maxCharacters: number
 
   constructor(
     tables: Tables,
@@ -20,7 +22,7 @@ export class Limits {
   ) {
     this.#tables = tables
     this.#maxUsers = maxUsers
-    this.#maxCharacters = heapBytes * HEAP_SHARE
+    this.maxCharacters = heapBytes * HEAP_SHARE
   }
 
   get users(): number {
@@ -29,17 +31,33 @@ export class Limits {
 
   /** The used share of the nearest limit. */
   get usage(): number {
-    return Math.max(this.users / this.#maxUsers, this.#tables.largest / this.#maxCharacters)
+    return Math.max(this.#countUsers() / this.#maxUsers, this.#tables.largest / this.maxCharacters)
+  }
+
+  /** Tells whether the usage is at least `share`. Unlike the usage, that is quick to tell while there is room. */
+  hasReached(share: number): boolean {
+    return (
+      this.#tables.largest >= share * this.maxCharacters || this.#hasUsers(share * this.#maxUsers)
+    )
   }
 
   admit(changes: readonly RowChange[]): void {
     const isOver = ({ model, before, after }: RowChange): boolean => {
       if (model === 'deleted' || sizeOf(after) <= sizeOf(before)) return false
-      if (model === 'user' && !before && this.users >= this.#maxUsers) return true
-      return this.#tables.of(model).characters >= this.#maxCharacters
+      if (model === 'user' && !before && this.#hasUsers(this.#maxUsers)) return true
+      return this.#tables.of(model).characters >= this.maxCharacters
     }
     if (!changes.some(isOver)) return
     const message = 'This service has no room for more accounts, teams or sessions'
     throw new APIError('SERVICE_UNAVAILABLE', { code: 'ACCOUNTS_FULL', message })
+  }
+
+  #hasUsers(count: number): boolean {
+    return this.users >= count && this.#countUsers() >= count
+  }
+
+  /** Leaves out the guests who can't return, or visitors would use up `maxUsers` for good. */
+  #countUsers(): number {
+    return this.users - findDepartedGuests(this.#tables).length
   }
 }

@@ -2,24 +2,42 @@
 import type { BetterAuthPlugin } from 'better-auth'
 import { emailOTP, type EmailOTPOptions } from 'better-auth/plugins/email-otp'
 import type { MailFailures } from './mail-failures.ts'
+import type { Mailboxes } from './mailboxes.ts'
 import { type AccountOptions, pluginIn } from './options.ts'
 
-type Mail = { readonly email: string } | { readonly user: { readonly email: string } }
+type Mail = (
+  { readonly email: string } | { readonly user: { readonly id: string; readonly email: string } }
+) & {
+  /** The purpose of a one-time code. */
+  readonly type?: string
+  /** The team of an invitation. */
+  readonly organization?: { readonly id: string }
+}
 type Sender = (mail: Mail, ...more: unknown[]) => unknown
 
-/** Returns options whose functions that send mail report each outcome to `failures`. */
-export function watchingSenders(options: AccountOptions, failures: MailFailures): AccountOptions {
+/** Returns options whose functions that send mail report each outcome to `failures`, and keep the pace of `mailboxes`. */
+export function watchingSenders(
+  options: AccountOptions,
+  failures: MailFailures,
+  mailboxes: Mailboxes | undefined,
+): AccountOptions {
   function watch(owner: object | undefined, name: string): void {
     const send = (owner as Partial<Record<string, Sender>> | undefined)?.[name]
     if (!owner || !send) return
-    const watched: Sender = async (mail, ...more) => {
-      try {
-        await send.call(owner, mail, ...more)
-      } catch (error) {
-        failures.failed('email' in mail ? mail.email : mail.user.email, error)
-        throw error
+    const watched: Sender = (mail, ...more) => {
+      const recipient = 'email' in mail ? mail.email : mail.user.email
+      const sendNow = async (): Promise<void> => {
+        try {
+          await send.call(owner, mail, ...more)
+        } catch (error) {
+          failures.failed(recipient, error)
+          throw error
+        }
+        failures.sent()
       }
-      failures.sent()
+      const subject = 'user' in mail ? mail.user.id : mail.organization?.id
+      const letter = { kind: `${name} ${mail.type ?? ''}`, subject, send: sendNow }
+      return mailboxes ? mailboxes.post(recipient, letter) : sendNow()
     }
     Object.assign(owner, { [name]: watched })
   }

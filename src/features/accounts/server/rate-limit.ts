@@ -1,4 +1,8 @@
-import type { BetterAuthOptions } from 'better-auth'
+import type { BetterAuthOptions, BetterAuthPlugin } from 'better-auth'
+import { APIError, createAuthMiddleware } from 'better-auth/api'
+import type { Env } from '../../../core/env.ts'
+import { currentCaller } from './database/caller.ts'
+import { TokenBuckets } from './token-buckets.ts'
 
 type RateLimit = NonNullable<BetterAuthOptions['rateLimit']>
 
@@ -7,6 +11,8 @@ const SIGN_UPS = { window: 60, max: 60 }
 
 /** Each page asks for its token several times during a sign-up. */
 const TOKEN_FACTOR = 10
+
+const INVITATIONS = { size: 2000, periodMs: 86_400_000 }
 
 /** None of these routes tells whether a password is right. */
 const RULES: RateLimit['customRules'] = {
@@ -24,4 +30,19 @@ export function rateLimitWith(given: RateLimit = {}): RateLimit {
     // The first rule that matches counts, so the app's come first, and also replace those of the same path.
     customRules: { ...own, ...RULES, ...own },
   }
+}
+
+/** Limits the invitations of each user, since each is a mail to an address of their choice. */
+export function invitationRatePlugin(env: Env, rate = INVITATIONS): BetterAuthPlugin {
+  const buckets = new TokenBuckets(env, rate)
+  const handler = createAuthMiddleware(async () => {
+    const user = currentCaller()?.user
+    const waitMs = user === undefined ? 0 : buckets.take(user)
+    if (waitMs === 0) return
+    const message = `A user can send ${rate.size} invitations a day`
+    const headers = { 'retry-after': `${Math.ceil(waitMs / 1000)}` }
+    throw new APIError('TOO_MANY_REQUESTS', { code: 'TOO_MANY_INVITATIONS', message }, headers)
+  })
+  const matcher = ({ path }: { path?: string }) => path === '/organization/invite-member'
+  return { id: 'skerry-invitation-rate', hooks: { before: [{ matcher, handler }] } }
 }

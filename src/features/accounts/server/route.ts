@@ -3,6 +3,7 @@ import { fromNodeHeaders } from 'better-auth/node'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type AddressList, addressList } from '../../../server/access/addresses.ts'
 import { type Logger, warnOperator } from '../../../server/log.ts'
+import { serveCaller } from './database/caller.ts'
 import type { AccountOptions } from './options.ts'
 
 export const BASE_PATH = '/_skerry/auth'
@@ -38,12 +39,10 @@ export function authRoute(
         const advice = "if it is your proxy, add it to 'trustedProxies' of addAccounts"
         warnOperator(logger, {}, `all users behind ${ip} share one rate limit; ${advice}`)
       }
-      const headers = fromNodeHeaders({
-        ...request.headers,
-        [ADDRESS_HEADER]: callerOf(request, proxies),
-      })
-      return handle(
-        new Request(baseURL + request.url, { method, headers, body: body || undefined }),
+      const address = callerOf(request, proxies)
+      const headers = fromNodeHeaders({ ...request.headers, [ADDRESS_HEADER]: address })
+      return serveCaller(address, () =>
+        handle(new Request(baseURL + request.url, { method, headers, body: body || undefined })),
       )
     },
   })

@@ -10,6 +10,7 @@ import { roleOf, SAMPLE_TEAM } from '../../../server/tokens/teams.ts'
 import type { Store } from '../../../store/store.ts'
 import type { Row, Tables } from './database/tables.ts'
 import type { AccountOptions } from './options.ts'
+import type { Shares } from './shares.ts'
 import { isSame, sign } from './signature.ts'
 import { isBanned, suspensionOf } from './suspensions.ts'
 
@@ -27,6 +28,7 @@ interface Parts {
   readonly store: Store
   readonly tables: Tables
   readonly authentication: Authentication
+  readonly shares: Shares
   /** True if the app has the plugin `admin`. */
   readonly hasBans: boolean
 }
@@ -111,9 +113,11 @@ export class AccountTokens implements AccountSource {
       throw withReason('account-deleted', refusal('the account was deleted'))
     // A server of 0.7.0 on the same store still makes sessions for a suspended user.
     if (suspensionOf(tables, sub)) throw refusal('the account is suspended')
-    const expiresMs = Date.parse(String(tables.get('session', sid)?.['expiresAt']))
+    const session = tables.get('session', sid)
+    const expiresMs = Date.parse(String(session?.['expiresAt']))
     // Better Auth dates its rows by the machine's clock.
     if (!(expiresMs > Date.now())) throw refusal('the session has ended')
+    this.#parts.shares.noteUse(session!)
     return this.#holderOf(sub, sid, expiresMs)
   }
 

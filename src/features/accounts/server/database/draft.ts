@@ -1,4 +1,5 @@
 import type { Where } from 'better-auth'
+import type { Caller } from './caller.ts'
 import type { Row, RowChange, Tables } from './tables.ts'
 
 export interface Condition extends Omit<Where, 'value'> {
@@ -44,10 +45,13 @@ interface Staged extends RowChange {
 
 /** The uncommitted changes of one transaction. Its reads see them on top of the committed rows. */
 export class Draft {
+  /** The sender of the request that makes the changes. */
+  readonly caller: Caller | undefined
   readonly #tables: Tables
   readonly #staged = new Map<string, Map<string, Staged>>()
 
-  constructor(tables: Tables) {
+  constructor(tables: Tables, caller?: Caller) {
+    this.caller = caller
     this.#tables = tables
   }
 
