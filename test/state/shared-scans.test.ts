@@ -250,3 +250,13 @@ describe('idle trees', () => {
     expect(await admittedBeside(8)).toBe(await admittedBeside(0))
   })
 })
+
+test("a scan takes 64 lists of one caller, so that another's do not wait for all of them", async () => {
+  const { state, scans, pass } = await filled(100)
+  const hers = range(100).map((n) => keep(state, own(n), 'eve'))
+  expect(await keep(state, { where: { n: { lt: 5 } } }, 'bob').loaded).toBe(5)
+  expect(scans).toHaveBeenCalledTimes(1)
+  await pass(1000)
+  expect(await Promise.all(hers.map(({ loaded }) => loaded))).toEqual(Array(100).fill(1))
+  expect(scans).toHaveBeenCalledTimes(2)
+})

@@ -8,42 +8,69 @@ import {
   isEquality,
   type Query,
 } from '../../core/query/query.ts'
+import { isGlob, literalPrefix, matches } from '../../core/path.ts'
 import { Patterns } from '../../core/patterns.ts'
 import type { View } from './view.ts'
+
+/**
+ * The most kinds of table, by field and by the part of the glob from its first `*`, that the views of one owner get.
+ * Each entry is looked up in all its tables, so further views get all entries below that `*`.
+ */
+const MAX_KINDS = 64
+
+/** The views that look for one value. */
+interface Bucket<Owner> {
+  size: number
+  readonly byOwner: Map<Owner, Set<View>>
+}
 
 /**
  * A lookup table for live queries with `field = value` or `field has value` on one glob. Maps each value to its
  * queries.
  */
-interface Table {
+interface Table<Owner> {
   readonly pattern: string
   /** A condition of the kind that the queries have; undefined for the queries without such a condition. */
   readonly clause: Clause | undefined
-  readonly views: Map<Key, Set<View>>
+  readonly buckets: Map<Key, Bucket<Owner>>
+}
+
+interface Route<Owner> {
+  readonly owner: Owner
+  readonly query: Query | undefined
+  /** The glob and the conditions of its tables. */
+  readonly pattern: string
+  readonly clauses: readonly (Clause | undefined)[]
+  readonly kinds: readonly string[]
 }
 
 /** Finds the live queries that an entry matches. Queries are indexed by their equality conditions, for speed. */
-export class Router {
-  readonly #tables = new Map<string, Table>()
-  readonly #patterns = new Patterns<Table>()
-  readonly #routes = new Map<
-    View,
-    { query: Query | undefined; clauses: readonly (Clause | undefined)[] }
-  >()
+export class Router<Owner = void> {
+  readonly #tables = new Map<string, Table<Owner>>()
+  readonly #patterns = new Patterns<Table<Owner>>()
+  readonly #routes = new Map<View, Route<Owner>>()
+  /** For each owner, the number of views with each kind of table. */
+  readonly #kinds = new Map<Owner, Map<string, number>>()
 
   /** Subscribes a live view to changes that may match `query`. Without a query, it gets all changes of its glob. */
-  add(view: View, query: Query | undefined): void {
-    const { pattern } = view
-    const clauses = (query && this.#mostSelective(pattern, query)) ?? [undefined]
-    for (const clause of clauses) {
+  add(view: View, query: Query | undefined, owner: Owner): void {
+    const route = this.#plan(view, query, owner)
+    const { pattern } = route
+    for (const clause of route.clauses) {
       const name = nameOf(pattern, clause)
-      const table: Table = this.#tables.get(name) ?? { pattern, clause, views: new Map() }
+      const table: Table<Owner> = this.#tables.get(name) ?? { pattern, clause, buckets: new Map() }
       this.#tables.set(name, table)
       this.#patterns.add(table)
-      for (const key of clause?.operands ?? [undefined])
-        table.views.set(key, (table.views.get(key) ?? new Set<View>()).add(view))
+      for (const key of clause?.operands ?? [undefined]) {
+        const bucket = table.buckets.get(key) ?? { size: 0, byOwner: new Map<Owner, Set<View>>() }
+        const views = bucket.byOwner.get(owner) ?? new Set<View>()
+        if (!views.has(view)) bucket.size++
+        bucket.byOwner.set(owner, views.add(view))
+        table.buckets.set(key, bucket)
+      }
     }
-    this.#routes.set(view, { query, clauses })
+    this.#routes.set(view, route)
+    this.#countKinds(route, 1)
   }
 
   /** Returns a text that is equal for views which are tested against the same entries. */
@@ -53,44 +80,87 @@ export class Router {
   }
 
   delete(view: View): void {
-    for (const clause of this.#routes.get(view)?.clauses ?? []) {
-      const name = nameOf(view.pattern, clause)
+    const route = this.#routes.get(view)
+    if (route === undefined) return
+    for (const clause of route.clauses) {
+      const name = nameOf(route.pattern, clause)
       const table = this.#tables.get(name)
       // An earlier branch has emptied it.
       if (table === undefined) continue
-      const { views } = table
+      const { buckets } = table
       for (const key of clause?.operands ?? [undefined]) {
-        views.get(key)?.delete(view)
-        if (views.get(key)?.size === 0) views.delete(key)
+        const bucket = buckets.get(key)
+        const views = bucket?.byOwner.get(route.owner)
+        if (!bucket || !views?.delete(view)) continue
+        if (views.size === 0) bucket.byOwner.delete(route.owner)
+        if (--bucket.size === 0) buckets.delete(key)
       }
-      if (views.size > 0) continue
+      if (buckets.size > 0) continue
       this.#tables.delete(name)
       this.#patterns.delete(table)
     }
     this.#routes.delete(view)
+    this.#countKinds(route, -1)
   }
 
   /**
-   * Visits the live views whose query matches the entry, some of them repeatedly. Lets the caller pause after each view
+   * Visits the live views whose query matches the entry. Lets the caller pause after each view
    * and each table.
    */
   *byEntry(entry: Entry, visitor: (view: View) => void): Generator<void, void> {
     const fields = fieldsOf(entry)
-    for (const { clause, views } of this.#patterns.matching(entry.path)) {
-      const keys = keysFor(clause, fields)
-      const found =
-        keys.length === 1
-          ? views.get(keys[0])
-          : new Set(keys.flatMap((key) => [...(views.get(key) ?? [])]))
-      for (const view of found ?? []) {
-        const route = this.#routes.get(view)
-        const { query } = route ?? {}
-        const isMatch = !query || (query.accepts(entry, fields) && query.permits(entry, fields))
-        if (route && isMatch) visitor(view)
-        yield
-      }
+    const candidates: ReadonlySet<View>[] = []
+    yield* this.findCandidates(entry, fields, (_owner, views) => candidates.push(views))
+    for (const view of new Set(candidates.flatMap((views) => [...views]))) {
+      if (this.accepts(view, entry, fields)) visitor(view)
       yield
     }
+  }
+
+  /** Visits the sets of views that may match an entry. The work does not grow with the views of one owner. */
+  *findCandidates(
+    entry: Entry,
+    fields: Fields,
+    visitor: (owner: Owner, views: ReadonlySet<View>) => void,
+  ): Generator<void, void> {
+    for (const { clause, buckets } of this.#patterns.matching(entry.path)) {
+      for (const key of new Set(keysFor(clause, fields)))
+        for (const [owner, views] of buckets.get(key)?.byOwner ?? []) visitor(owner, views)
+      yield
+    }
+  }
+
+  /** Tests a candidate against an entry. */
+  accepts(view: View, entry: Entry, fields: Fields): boolean {
+    const route = this.#routes.get(view)
+    if (route === undefined) return false
+    if (route.pattern !== view.pattern && !matches(view.pattern, entry.path)) return false
+    const { query } = route
+    return !query || (query.accepts(entry, fields) && query.permits(entry, fields))
+  }
+
+  #plan({ pattern }: View, query: Query | undefined, owner: Owner): Route<Owner> {
+    const clauses = (query && this.#mostSelective(pattern, query)) ?? [undefined]
+    const prefix = literalPrefix(pattern)
+    const folder = isGlob(pattern) ? prefix.slice(0, prefix.lastIndexOf('/') + 1) : pattern
+    const kinds = clauses.map((clause) => nameOf(pattern.slice(folder.length), clause))
+    const known = this.#kinds.get(owner)
+    const added = new Set(kinds.filter((kind) => !known?.has(kind)))
+    if ((known?.size ?? 0) + added.size <= MAX_KINDS)
+      return { owner, query, pattern, clauses, kinds }
+    const wider = isGlob(pattern) ? `${folder}**` : pattern
+    return { owner, query, pattern: wider, clauses: [undefined], kinds: [] }
+  }
+
+  #countKinds({ owner, kinds }: Route<Owner>, change: number): void {
+    const counts = this.#kinds.get(owner) ?? new Map<string, number>()
+    for (const kind of kinds) {
+      const count = (counts.get(kind) ?? 0) + change
+      if (count === 0) counts.delete(kind)
+      else counts.set(kind, count)
+    }
+    if (counts.size === 0) this.#kinds.delete(owner)
+    else this.#kinds.set(owner, counts)
   }
 
   /**
@@ -101,7 +171,7 @@ export class Router {
     const viewCount = (...clauses: Clause[]): number =>
       clauses.reduce((sum, clause) => {
         const table = this.#tables.get(nameOf(pattern, clause))
-        return sum + (table?.views.get(clause.operands[0])?.size ?? 0)
+        return sum + (table?.buckets.get(clause.operands[0])?.size ?? 0)
       }, 0)
     const bestOf = (clauses: Conjunction): Clause | undefined =>
       clauses

@@ -7,6 +7,9 @@ import { KeptContents } from './kept.ts'
 import { Router } from './router.ts'
 import type { View } from './view.ts'
 
+/** The most lists of one caller in a scan. Each entry may be tested against them all, while the others wait. */
+const MAX_LISTS_OF_CALLER = 64
+
 interface ScanHost {
   /** Runs a scan within the limits on concurrent loads, as one of this view. */
   inTurn(view: View, scan: () => Promise<void>): Promise<void>
@@ -18,6 +21,8 @@ interface ScanHost {
 interface Batch {
   readonly trees: Map<View, KeptContents>
   readonly router: Router
+  /** The number of views that each caller has added. */
+  readonly counts: Map<string | undefined, number>
   /** Resolves to the sequence number at which the glob was read. */
   readonly scanned: Promise<number>
 }
@@ -46,11 +51,18 @@ export class SharedScans {
   /** Resolves to the tree of a view, from a scan that begins after this call. Undefined if it has left meanwhile. */
   async read(view: View): Promise<{ seq: number; tree: KeptContents } | undefined> {
     const batch = this.#waiting.get(view.pattern) ?? this.#newBatch(view)
-    batch.trees.set(view, new KeptContents(view.query))
-    batch.router.add(view, view.query)
+    const count = batch.counts.get(view.caller) ?? 0
+    const hasRoom = view.caller === undefined || count < MAX_LISTS_OF_CALLER
+    if (hasRoom) {
+      batch.counts.set(view.caller, count + 1)
+      batch.trees.set(view, new KeptContents(view.query))
+      batch.router.add(view, view.query)
+    }
     this.#byView.set(view, batch)
     try {
-      const seq = await batch.scanned
+      // A scan whose lists have all left fails, which means nothing to those that wait for the next.
+      const seq = await (hasRoom ? batch.scanned : batch.scanned.catch(() => 0))
+      if (!hasRoom && this.#byView.has(view)) return await this.read(view)
       const tree = batch.trees.get(view)
       return tree && { seq, tree }
     } finally {
@@ -88,7 +100,7 @@ export class SharedScans {
       if (this.#busy.get(pattern) === ended) this.#busy.delete(pattern)
     }
     const ended = scanned.then(end, end)
-    const batch: Batch = { trees: new Map(), router: new Router(), scanned }
+    const batch: Batch = { trees: new Map(), router: new Router(), counts: new Map(), scanned }
     this.#busy.set(pattern, ended)
     this.#waiting.set(pattern, batch)
     return batch
