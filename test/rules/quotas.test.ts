@@ -151,10 +151,23 @@ test('files have their own quota, and 0 refuses them for good', async () => {
       duplex: 'half',
     })
   const large = new Blob([new Uint8Array(5e6)])
-  expect((await upload('user0', large)).status).toBe(200)
+  // With or without a declared length, an upload ends at the quota, and leaves nothing to pay for.
+  for (const body of [large, large.stream()]) expect((await upload('user0', body)).status).toBe(429)
+  expect(quota.useOf('user0')).toMatchObject({ fileBytes: 0 })
+  expect((await upload('user0', large.slice(0, 1e6))).status).toBe(200)
   expect((await upload('user0', 'more')).status).toBe(429)
   expect(await set(await prepare('user0'))).not.toContain('SKERRY_')
-  // Without a declared length, an upload ends at the quota, and leaves nothing to pay for.
-  expect((await upload('user1', large.stream())).status).toBe(429)
-  expect(quota.useOf('user1')).toMatchObject({ fileBytes: 0 })
+})
+
+test("a file that is here can't be attached to paths without end", async () => {
+  const { node, quota } = await shop({ bytesPerDay: 1 })
+  const caller = new Caller(node, 'user0')
+  await caller.ask('POST', '/_skerry/files', DATA)
+  quota
+    .allowanceOf({ name: 'user0', authenticated: true, may: () => false })!
+    .charge({ records: 998.5 })
+  const attach = (paths: string) =>
+    caller.ask('POST', `/_skerry/files?file=${HASH}&size=${DATA.length}&${paths}`, '')
+  expect(await attach('path=stock/a&path=stock/b')).toContain('"complete":true')
+  expect(await attach('path=stock/c')).toContain(EXCEEDED)
 })

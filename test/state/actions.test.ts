@@ -297,18 +297,18 @@ test('on a static node, an action opens its own glob, and its paths only to itse
     expect(await outcomeOf(closed)).toBe('ROUTE_CLOSED')
 })
 
-test('a call is charged with its effects, a refused one without, and a failed or repeated one not at all', async () => {
+test('a call is charged with its effects, a refused one without, a failed one as one write, and a repeated one not at all', async () => {
   const env = new VirtualEnv()
-  const quota = new Quota({ writesPerMinute: 5 }, env, () => false)
+  const quota = new Quota({ writesPerMinute: 6 }, env, () => false)
   const { run, call, queued, deliver, pass } = await cinema({ env, quota })
   const first = call('a')
   run.mockRejectedValueOnce(new Error('a bug'))
   await deliver(first)
-  expect(quota.useOf('ada')).toMatchObject({ writes: 0 })
+  expect(quota.useOf('ada')).toMatchObject({ writes: 1, bytes: 0 })
   for (let tries = 0; tries < 2; tries++) await deliver(first)
-  expect(quota.useOf('ada')).toMatchObject({ writes: 3 })
-  await deliver(queued('set', '_skerry/call/book/again', { seat: 'a' }))
   expect(quota.useOf('ada')).toMatchObject({ writes: 4 })
+  await deliver(queued('set', '_skerry/call/book/again', { seat: 'a' }))
+  expect(quota.useOf('ada')).toMatchObject({ writes: 5 })
 
   const backlog = [call('b'), call('c'), queued('set', 'later', 1)]
   run.mockClear()
@@ -321,6 +321,29 @@ test('a call is charged with its effects, a refused one without, and a failed or
   expect(run).toHaveBeenCalledOnce()
   await pass(120_000)
   expect(await deliver(...backlog.slice(1))).toEqual(['written', 'written'])
+})
+
+test('the effects of concurrent calls are charged before their commit', async () => {
+  const env = new VirtualEnv()
+  const quota = new Quota({ writesPerMinute: 10 }, env, () => false)
+  const { state, run, paths, actionFailed, pass } = await cinema({ env, quota })
+  run.mockImplementation(async (_read, { seat }) =>
+    Array.from({ length: 20 }, (_, n) => ({ op: 'set', path: `seats/${seat}${n}`, data: 1 })),
+  )
+  const book = (seat: string) =>
+    outcomeOf(() =>
+      state.perform({ op: 'set', path: `book/${seat}`, data: `{"seat":"${seat}"}`, by: ada }),
+    )
+  expect(await Promise.all([...'abc'].map(book))).toEqual([
+    'ok',
+    'QUOTA_EXCEEDED',
+    'QUOTA_EXCEEDED',
+  ])
+  expect((await paths()).filter((path) => path.startsWith('seats/'))).toHaveLength(20)
+  expect(quota.useOf('ada')).toMatchObject({ writes: 21 })
+  expect(actionFailed).not.toHaveBeenCalled()
+  await pass(120_000)
+  expect(await book('b')).toBe('ok')
 })
 
 test.each([

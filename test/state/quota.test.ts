@@ -141,3 +141,23 @@ test.each([
     )
   expect([await leave(1), await leave(2), await leave(3)]).toEqual(['ok', 'ok', 'QUOTA_EXCEEDED'])
 })
+
+test('a JSON Patch costs what it adds to its entry, also beside concurrent ones and in a batch', async () => {
+  const { state, store, quota, pass } = await limited({ bytesPerDay: 20_000 })
+  await state.set('a/1', JSON.stringify({ text: 'x'.repeat(50_000) }))
+  const copy = (name: string) => {
+    const data = JSON.stringify([{ op: 'copy', from: '/text', path: `/${name}` }])
+    return { op: 'patch', path: 'a/1', data, form: 'json-patch', by } as const
+  }
+  const outcomes = ['b', 'c', 'd'].map((name) => outcomeOf(() => state.perform(copy(name))))
+  expect(await Promise.all(outcomes)).toEqual(['ok', 'QUOTA_EXCEEDED', 'QUOTA_EXCEEDED'])
+  expect(quota.useOf('ada')).toMatchObject({ writes: 1, bytes: 51_010 })
+  expect((await store.read('a/1'))!.data!.length).toBeLessThan(101_000)
+
+  await pass(3 * DAY_MS)
+  const batches = ['ef', 'gh'].map((names) => state.performAll([...names].map(copy)))
+  expect(await Promise.allSettled(batches)).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: expect.any(QuotaError) as unknown },
+  ])
+})

@@ -26,6 +26,9 @@ export const FROM_HISTORY = Symbol('fromHistory')
 /** Set for a write that may store the call of an action: one that runs it, or recovers it. */
 export const STORES_CALL = Symbol('storesCall')
 
+/** Called in the commit with the data that a write would store and the data that it replaces. Throws to refuse it. */
+export const ON_STORE = Symbol('onStore')
+
 export interface Recovery {
   /** Called with the data that the filter would have stored instead. */
   readonly onChanged?: (filtered: string) => void
@@ -38,6 +41,7 @@ export interface Checked {
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [CHECKS_PATCH]?: boolean
+  readonly [ON_STORE]?: (data: string, before: string) => void
 }
 
 const COMMIT_OPTIONS = ['commit', 'commitTimeoutMs', 'idempotencyKey']

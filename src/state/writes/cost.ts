@@ -2,13 +2,16 @@ import { SkerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
 import { utf8Length } from '../../core/text.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
+import { BatchError } from './batch.ts'
+import { ON_STORE } from './checks.ts'
 import {
   type ClientWrite,
   type DeliveryItem,
   type DeliveryResult,
   WaitingError,
 } from './client-write.ts'
-import { type Allowance, type Cost, ENTRY_BYTES } from '../quota.ts'
+import { type Allowance, type Cost, ENTRY_BYTES, QuotaError } from '../quota.ts'
+import type { WriteRequest } from './writing.ts'
 
 /** A write with its data as JSON text. A delete has none. */
 interface Priced {
@@ -25,6 +28,57 @@ export function costOf(writes: readonly Priced[]): Cost {
     cost.bytes += ENTRY_BYTES + utf8Length(path) + utf8Length(data)
   }
   return cost
+}
+
+/** Finds the refusal of a quota in the error of a request. It concerns no single write of a batch. */
+export function findQuotaError(error: unknown): QuotaError | undefined {
+  const cause = error instanceof BatchError ? error.cause : error
+  return cause instanceof QuotaError ? cause : undefined
+}
+
+/** Charges one request, whose cost may grow on its way to the commit. Concurrent requests see each other's costs. */
+export class RequestCharge {
+  readonly #allowance: Allowance
+  #cost: Cost = {}
+
+  /** @throws SKERRY_QUOTA_EXCEEDED */
+  constructor(allowance: Allowance, cost: Cost) {
+    this.#allowance = allowance
+    this.raiseTo(cost)
+  }
+
+  /**
+   * Admits the request again, at a higher cost. Its own cost does not count, so none is too large to pass in the end.
+   * @param raised names the buckets in which something must be left
+   * @throws SKERRY_QUOTA_EXCEEDED
+   */
+  raiseTo(cost: Cost, raised = cost): void {
+    this.settle({})
+    this.#allowance.admit(raised)
+    this.settle(cost)
+  }
+
+  /** Replaces what the request has cost so far. */
+  settle(cost: Cost): void {
+    this.#allowance.refund(this.#cost)
+    this.#allowance.charge(cost)
+    this.#cost = cost
+  }
+
+  /** Returns a write that also costs what it adds to its entry beyond its own size, as a JSON Patch does by `copy`. */
+  meter(request: WriteRequest): WriteRequest {
+    // Any other write adds more than its own size only by a filter of the app.
+    if (request.op !== 'patch' || request.form !== 'json-patch') return request
+    let chargedBytes = utf8Length(request.data)
+    const onStore = (data: string, before: string): void => {
+      const addedBytes = utf8Length(data) - utf8Length(before)
+      if (addedBytes <= chargedBytes) return
+      const bytes = (this.#cost.bytes ?? 0) + addedBytes - chargedBytes
+      this.raiseTo({ ...this.#cost, bytes }, { bytes })
+      chargedBytes = addedBytes
+    }
+    return { ...request, [ON_STORE]: onStore }
+  }
 }
 
 /** Charges one delivery of an offline client, which is admitted or delayed as a whole, and so keeps its order. */

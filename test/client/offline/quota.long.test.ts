@@ -33,10 +33,13 @@ async function chat(quota: QuotaOptions, open = connect) {
 
 const upTo = (length: number) => Array.from({ length }, (_, n) => n)
 
-test.each(['this release', '0.5.0'])(
+const COMMITS = { '0.5.0': '5e9ff9c4', '0.8.0': 'abd2df5e' } as const
+
+test.each(['this release', '0.5.0', '0.8.0'] as const)(
   'a client of %s waits for its quota, and loses nothing',
   async (release) => {
-    const open = release === '0.5.0' ? (await releasedClient('5e9ff9c4')).connect : connect
+    const open =
+      release === 'this release' ? connect : (await releasedClient(COMMITS[release])).connect
     const { node, deviceOf, numbersOf } = await chat({ writesPerMinute: 6000 }, open)
     const ada = deviceOf('ada')
     await ada.sync.caughtUp()
@@ -91,4 +94,21 @@ test.each([
     .poll(() => ada.sync.state.files)
     .toMatchObject({ unsent: 2 - fileBytesPerDay, error: { code } })
   expect(await ada.set('messages/ada/text', 1)).toMatchObject({ outcome: 'written' })
+})
+
+test('a device continues a file that is larger than its quota as the bucket refills', async () => {
+  const { node, deviceOf } = await chat({ fileBytesPerDay: 1e6 })
+  const quota = node.state.text.parts.quota!
+  const ada = deviceOf('ada')
+  await ada.sync.caughtUp()
+  const file = await ada.files.put(new Blob([new Uint8Array(1.9e6)]))
+  await ada.set('messages/ada/film', file)
+  await expect.poll(() => ada.sync.state.files).toMatchObject({ unsent: 1, error: { code: CODE } })
+  const sent = quota.useOf('ada')!.fileBytes
+  expect(sent).toBeLessThan(1.6e6)
+  quota
+    .allowanceOf({ name: 'ada', authenticated: true, may: () => false })!
+    .refund({ fileBytes: sent })
+  await expect.poll(() => ada.sync.state.files, { timeout: 120_000 }).toMatchObject({ unsent: 0 })
+  expect(sent + quota.useOf('ada')!.fileBytes).toBe(1.9e6 + 4096)
 })

@@ -1,4 +1,5 @@
 import type { Allowance } from '../../../state/quota.ts'
+import { RequestCharge } from '../../../state/writes/cost.ts'
 
 /** The bytes that a file costs beside its content: a block of the disk, and its records. */
 const FILE_BYTES = 4096
@@ -15,37 +16,40 @@ export function chargedPiece<T>(
   return allowance.spend({ fileBytes: bytes.length + (at === 0 ? FILE_BYTES : 0) }, take)
 }
 
-/**
- * Charges an upload that can't be resumed. Its declared length is admitted as a whole, or a file above the quota could
- * never arrive. Further bytes are admitted piece by piece. A failed upload leaves nothing, and is refunded.
- */
+/** Charges the records that attach a file to paths. A file that is here already can be attached without any bytes. */
+export async function chargedAttachments<T extends object>(
+  allowance: Allowance | undefined,
+  paths: readonly string[],
+  take: () => Promise<T>,
+): Promise<T> {
+  const cost = { records: paths.length }
+  const result = await (allowance?.spend(cost, take) ?? take())
+  if ('complete' in result && !result.complete) allowance?.refund(cost)
+  return result
+}
+
+/** Charges an upload that can't be resumed, piece by piece. A failed one leaves nothing, and is refunded. */
 export async function chargedWhole<T>(
   allowance: Allowance | undefined,
-  declaredBytes: number,
   pieces: Pieces,
   take: (pieces: Pieces) => Promise<T>,
 ): Promise<T> {
   if (allowance === undefined) return take(pieces)
-  let chargedBytes = 0
-  const chargeUpTo = (length: number): void => {
-    const cost = { fileBytes: FILE_BYTES + length - chargedBytes }
-    if (cost.fileBytes <= 0) return
-    allowance.admit(cost)
-    allowance.charge(cost)
-    chargedBytes += cost.fileBytes
-  }
-  async function* charged(): Pieces {
+  const charge = new RequestCharge(allowance, { fileBytes: FILE_BYTES })
+  async function* charged(admitting: Allowance): Pieces {
     let length = 0
     for await (const piece of pieces) {
-      chargeUpTo((length += piece.length))
+      // A file's own record must not keep its first piece out.
+      if (length > 0) admitting.admit({ fileBytes: piece.length })
+      length += piece.length
+      charge.raiseTo({ fileBytes: FILE_BYTES + length })
       yield piece
     }
   }
   try {
-    chargeUpTo(declaredBytes)
-    return await take(charged())
+    return await take(charged(allowance))
   } catch (error) {
-    allowance.refund({ fileBytes: chargedBytes })
+    charge.settle({})
     throw error
   }
 }

@@ -15,7 +15,7 @@ import type { State } from '../../../state/state.ts'
 import type { Allowance } from '../../../state/quota.ts'
 import type { Files } from '../files.ts'
 import { assertMayUpload, bearerOf, referenceAt } from './access.ts'
-import { chargedPiece, chargedWhole, type Pieces } from './quota.ts'
+import { chargedAttachments, chargedPiece, chargedWhole, type Pieces } from './quota.ts'
 
 /** How long a read waits for a file that is not here. */
 export const WAIT_MS = 5000
@@ -111,7 +111,8 @@ async function upload(
     if (type.startsWith('multipart/form-data'))
       throw skerryError('REQUEST_INVALID', 'send the bytes of the file, not a form')
     const take = (given: Pieces) => uploads.takeWhole(bearer, paths, given)
-    return { ...(await chargedWhole(allowance, declared, pieces, take)), type }
+    const takeCharged = () => chargedWhole(allowance, pieces, take)
+    return { ...(await chargedAttachments(allowance, paths, takeCharged)), type }
   }
   if (!FILE_HASH.test(file))
     throw skerryError('REQUEST_INVALID', "'file' takes a SHA-256 in lower-case hex")
@@ -126,7 +127,8 @@ async function upload(
     bytes = piece
   }
   const piece = { file, size, at, bytes }
-  return chargedPiece(allowance, piece, () => uploads.take(bearer, paths, piece))
+  const takeCharged = () => chargedPiece(allowance, piece, () => uploads.take(bearer, paths, piece))
+  return chargedAttachments(allowance, paths, takeCharged)
 }
 
 async function* bodyOf({ body }: FastifyRequest): AsyncGenerator<Uint8Array> {
