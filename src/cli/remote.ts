@@ -147,6 +147,8 @@ export class Remote {
     if (this.#feature && said.code.startsWith('SKERRY_PATH_'))
       return this.#feature.missing(this.url)
     const error = withReason(said.reason, refused(said.code, answer.status, said.message))
+    const retryAfterSeconds = Number(answer.headers['retry-after'])
+    if (retryAfterSeconds > 0) Object.assign(error, { retryAfterSeconds })
     return said.item === undefined ? error : Object.assign(error, { item: said.item })
   }
 

@@ -23,6 +23,7 @@ import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 import { namesIn } from './names.ts'
 import { Refusal, Validator } from './validation.ts'
+import { waitingAtQuota } from './quota.ts'
 
 /** Limit on the records in one request of an import. */
 const BATCH_RECORDS = 1000
@@ -244,7 +245,8 @@ async function writeAll(
 ): Promise<void> {
   const progress = new Progress('records', writes.length)
   let done = 0
-  const send = (batch: readonly RecordWrite[]) => post(remote, '/_skerry/batch', batch)
+  const send = (batch: readonly RecordWrite[]) =>
+    waitingAtQuota(() => post(remote, '/_skerry/batch', batch))
   async function write(batch: readonly RecordWrite[]): Promise<void> {
     const written = compared
       ? writeAsCompared(batch, compared, {

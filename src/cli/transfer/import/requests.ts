@@ -4,6 +4,7 @@ import { PLACE_HEADER } from '../../../features/transfer/headers.ts'
 import type { Asked, Remote } from '../../remote.ts'
 import { NEWLINE } from '../../text.ts'
 import type { Batch } from './batches.ts'
+import { isQuotaError, waitingAtQuota } from './quota.ts'
 
 interface Merged {
   readonly entries: number
@@ -82,7 +83,8 @@ export class ImportRequests {
       return { ...batch, ...merged }
     } catch (error) {
       if (!(error instanceof SkerryError)) throw error
-      if (RETRIED_ONE_BY_ONE.has(error.code) && this.#importId !== undefined) {
+      const isRetried = RETRIED_ONE_BY_ONE.has(error.code) || isQuotaError(error)
+      if (isRetried && this.#importId !== undefined) {
         this.#goOneByOne()
         return this.#oldest(file)
       }
@@ -93,7 +95,7 @@ export class ImportRequests {
 
   /**
    * Stops pipelining, so that all unanswered import requests are resent one at a time. This fallback is needed if
-   * several nodes share the target address, or if the target accepts only small requests.
+   * several nodes share the target address, if the target accepts only small requests, or if a quota delays them.
    */
   #goOneByOne(): void {
     this.#abort.abort()
@@ -108,7 +110,7 @@ export class ImportRequests {
     const middle = middleOf(body)
     if (body.length <= this.#maxBytes || middle === undefined) {
       try {
-        return await this.#ask(body)
+        return await waitingAtQuota(() => this.#ask(body))
       } catch (error) {
         const isTooLong = error instanceof SkerryError && error.code === 'SKERRY_BODY_TOO_LARGE'
         if (!isTooLong || middle === undefined) throw error
