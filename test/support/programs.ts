@@ -40,7 +40,11 @@ async function bundled(path: string): Promise<string> {
   const draft = `${outfile}.${randomUUID()}`
   await build({
     ...{ absWorkingDir: root, entryPoints: [path], outfile: draft, bundle: true, format: 'esm' },
-    ...{ platform: 'node', external: ['skerry', 'msgpackr-extract'], plugins: [machineCode] },
+    ...{
+      platform: 'node',
+      external: ['skerry', 'msgpackr-extract', 'jsonc-parser'],
+      plugins: [machineCode],
+    },
     ...{ banner: { js: REQUIRE }, logLevel: 'warning' },
   })
   await rename(draft, outfile)
