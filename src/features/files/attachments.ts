@@ -106,8 +106,10 @@ export class Attachments {
       if (paths.length === 0)
         await ledger.save([{ kind: 'upload', file, owner: bearer.owner, size }])
       const by = bearer.owner
-      for (const path of paths)
-        await this.#save({ file, path, size, by }, fresh.includes(path) && !bearer.isLeader)
+      const save = (path: string) =>
+        this.#save({ file, path, size, by }, fresh.includes(path) && !bearer.isLeader)
+      // At once, so that they share a commit. The uploads of all other callers wait for this turn.
+      await Promise.all(paths.map(save))
       return true
     })
     if (isAttached) await this.settle([file])
