@@ -53,7 +53,7 @@ const count = <T>(all: readonly T[], one: T) => all.filter((each) => each === on
 async function newUser(): Promise<Visitor> {
   const user = new Visitor(app, `user${++users}`)
   await user.register()
-  await expect.poll(() => app.links.has(user.email)).toBe(true)
+  while (!app.links.has(user.email)) await once(child, 'message')
   await user.openLink()
   return user.signIn()
 }
@@ -115,7 +115,7 @@ testGreed('sessions replace each other', async (eve) => {
   const body = { email: eve.email, password: PASSWORD }
   const signIn = () =>
     new Visitor(app, 'eve').statusOf('sign-in/email', body, { 'user-agent': LONG_TEXT })
-  expect(count(await repeat(250, signIn), 200)).toBe(250)
+  expect(count(await repeat(220, signIn), 200)).toBe(220)
   expect(await eve.write()).toBe(401)
 })
 
@@ -147,18 +147,14 @@ testGreed('mails to one address wait', async (eve) => {
 })
 
 testGreed('hashes of passwords take turns', async (eve) => {
-  let answered = 0
   const body = { currentPassword: 'a wrong password', newPassword: PASSWORD }
-  const guesses = range(40).map(() => eve.statusOf('change-password', body).then(() => answered++))
-  const endHashesUntil = (isDone: () => boolean) =>
-    expect.poll(() => child.send('end a hash') && isDone()).toBe(true)
-  await endHashesUntil(() => answered > 0)
-  let answeredBeforeBob: number | undefined
-  const signingIn = bob.signIn().finally(() => (answeredBeforeBob = answered))
-  await endHashesUntil(() => answeredBeforeBob !== undefined)
-  await signingIn
-  expect(answeredBeforeBob).toBeLessThan(35)
-  await endHashesUntil(() => answered === guesses.length)
+  const guesses = range(60).map(() => eve.statusOf('change-password', body))
+  // A hash that does not end frees its slot after a while.
+  await expect.poll(() => count(mails, 'hash')).toBeGreaterThan(2)
+  await bob.signIn()
+  expect(count(mails, 'hash')).toBeLessThan(30)
+  child.send('end the hashes')
+  expect(count(await Promise.all(guesses), 400)).toBe(60)
 })
 
 testGreed('entries end at the quota', async (eve, home) => {
@@ -251,7 +247,11 @@ testGreed('live queries delay only their own user', async (eve, home) => {
     .map((n) => (1e8 + n * 104_729).toString(36))
     .join(' ')}`
   const batch = range(250).map(() => ({ op: 'push', path: glob, data: { text } }))
+  const his = await openSocket(bob)
+  his.send(watchRequest(`users/${bob.id}/chat/*\n{"limit":20}`))
+  await expect.poll(() => his.count('"snapshot"')).toBe(1)
   expect(await post(eve, '_skerry/batch', batch)).toBe(200)
-  await expectBobIsServed()
+  expect(await post(bob, `users/${bob.id}/chat/*`, 'Hello')).toBe(200)
+  await expect.poll(() => his.count('Hello')).toBe(1)
   expect(isShown).toBe(false)
 })

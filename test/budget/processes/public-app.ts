@@ -1,4 +1,5 @@
 /** An app with sign-up and quotas in a process of its own, so that a test can limit its heap. */
+import { once } from 'node:events'
 import { organization } from 'better-auth/plugins/organization'
 import { addAccounts } from '../../../src/better-auth.ts'
 import { createServer } from '../../../src/index.ts'
@@ -25,13 +26,14 @@ const node = await createServer({
 const send = async ({ user, url }: { user: { email: string }; url: string }) =>
   void process.send!([user.email, url] satisfies Mail)
 
-/** Stands for a hash. That of a wrong password lasts until the test ends it, and so shows the order of the queue. */
-const waitingHashes: (() => void)[] = []
+/** Stands for a hash. That of a wrong password is announced like a mail, and lasts until the test sends a message. */
+const released = once(process, 'message')
 async function verify({ hash, password }: { hash: string; password: string }): Promise<boolean> {
-  if (hash !== password) await new Promise<void>((resolve) => waitingHashes.push(resolve))
-  return hash === password
+  if (hash === password) return true
+  process.send!(['hash', ''] satisfies Mail)
+  await released
+  return false
 }
-process.on('message', () => waitingHashes.shift()?.())
 
 await addAccounts(node, {
   baseURL: `http://127.0.0.1:${port}`,
