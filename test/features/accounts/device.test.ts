@@ -72,8 +72,13 @@ test('an offline sign-out asks, outlasts the cookie, and ends the session later'
 
 test('a device erases even unsent writes once the account is deleted, and tries again after a failure', async () => {
   let opened: ((client: Client) => void) | undefined
+  let isDiskBusy = true
   const connectAndTell = (...given: Parameters<typeof connect>) => {
     const client = connect(...given)
+    const erase = client.erase.bind(client)
+    // The socket and a request may each tell of the deletion, so the next client may be asked at once too.
+    client.erase = (options) =>
+      isDiskBusy ? Promise.reject(new Error('the disk is busy')) : erase(options)
     queueMicrotask(() => opened?.(client))
     return client
   }
@@ -86,7 +91,6 @@ test('a device erases even unsent writes once the account is deleted, and tries 
   device.line.mend()
   await device.reload()
   const failing = device.client()
-  vi.spyOn(failing, 'erase').mockRejectedValue(new Error('the disk is busy'))
   const warn = vi.spyOn(console, 'warn').mockReturnValue()
   const timers = vi.spyOn(system, 'after')
   onTestFinished(() => void vi.restoreAllMocks())
@@ -101,6 +105,7 @@ test('a device erases even unsent writes once the account is deleted, and tries 
   })
   expect(warn.mock.calls.join()).toContain('the disk is busy')
   expect([pauseMs > 0, device.hasDiary()]).toEqual([true, true])
+  isDiskBusy = false
   retry()
   await device.until('signed-out')
   expect(device.hasDiary()).toBe(false)
