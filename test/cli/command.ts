@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Readable } from 'node:stream'
+import { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { onTestFinished } from 'vitest'
 
@@ -25,17 +25,19 @@ export class SkerryCommand {
   #stdout = ''
   #stderr = ''
 
+  /** @param stdin all the input, or a stream of it */
   constructor(
     args: readonly string[],
     env: Readonly<Record<string, string>> = {},
-    stdin?: string | Buffer,
+    stdin?: string | Buffer | Readable,
   ) {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('SKERRY_'))
     this.#child = spawn(process.execPath, [MAIN, ...args], {
       stdio: [stdin === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
       env: { ...Object.fromEntries(inherited), ...env },
     })
-    this.#child.stdin?.end(stdin)
+    if (stdin instanceof Readable) stdin.pipe(this.#child.stdin!)
+    else this.#child.stdin?.end(stdin)
     this.#child.stdout!.setEncoding('utf8').on('data', (text: string) => (this.#stdout += text))
     this.#child.stderr!.setEncoding('utf8').on('data', (text: string) => (this.#stderr += text))
     this.#ended = once(this.#child, 'close')

@@ -1,27 +1,47 @@
 import { readdirSync } from 'node:fs'
+import { PassThrough } from 'node:stream'
 import { expect, test, vi } from 'vitest'
+import type { Server } from '../../src/index.ts'
 import { SkerryCommand, run, scratchDir } from './command.ts'
 import { isAlive, pidsOf } from './demo.ts'
+
+type Status = ReturnType<Server['status']>
 
 // Three nodes start in each of these; a busy machine takes its time.
 vi.setConfig({ testTimeout: 180_000 })
 
-test.each(['SIGINT', 'SIGTERM'] as const)(
-  'demo stays until %s, and then ends its nodes and removes their data',
-  async (signal) => {
-    const dir = scratchDir()
-    const demo = new SkerryCommand(['demo', '--port=0'], { TMPDIR: dir })
-    const invited = await demo.prints('in a browser')
-    const [, url = ''] = /curl (http:\/\/\S+)\/countries\/FR/.exec(invited) ?? []
-    expect((await fetch(`${url}/countries/FR`)).status).toBe(200)
-    expect(invited).toContain(`Open ${url} in a browser`)
-    demo.kill(signal)
-    const { code, stdout } = await demo.ending()
-    expect(code).toBe(0)
-    expect(readdirSync(dir)).toEqual([])
-    expect(pidsOf(stdout).filter(isAlive)).toEqual([])
-  },
-)
+test('demo stays without any input until SIGTERM, and then ends its nodes and removes their data', async () => {
+  const dir = scratchDir()
+  const demo = new SkerryCommand(['demo', '--port=0'], { TMPDIR: dir })
+  const invited = await demo.prints('Press Enter')
+  const [, url = ''] = /curl (http:\/\/\S+)\/countries\/FR/.exec(invited) ?? []
+  expect((await fetch(`${url}/countries/FR`)).status).toBe(200)
+  expect(invited).toContain(`Open ${url} in a browser`)
+  demo.kill('SIGTERM')
+  await expectCleanEnd(demo, dir)
+})
+
+test('Enter cuts and heals the link, and SIGINT ends the demo while its input is open', async () => {
+  const dir = scratchDir()
+  const keyboard = new PassThrough()
+  const demo = new SkerryCommand(['demo', '--port=0'], { TMPDIR: dir }, keyboard)
+  const [leader, north] = urlsOf(await demo.prints('Press Enter'))
+  const linkedPeers = async () => {
+    const { sync } = (await (await fetch(`${leader}/_skerry/status`)).json()) as Status
+    return sync.links.length
+  }
+  const statusAtLeader = async () => (await fetch(`${leader}/countries/XA`)).status
+  expect(await linkedPeers()).toBe(2)
+  keyboard.write('\n')
+  await demo.prints('The link is cut')
+  await expect.poll(linkedPeers).toBe(0)
+  await fetch(`${north}/countries/XA`, { method: 'POST', body: '{"name":"Atlantis"}' })
+  expect(await statusAtLeader()).toBe(404)
+  keyboard.write('\n')
+  await expect.poll(statusAtLeader).toBe(200)
+  demo.kill('SIGINT')
+  await expectCleanEnd(demo, dir)
+})
 
 test('a demo stopped half way exits 1, and ends its nodes and removes their data', async () => {
   const dir = scratchDir()
@@ -37,8 +57,7 @@ test('a demo stopped half way exits 1, and ends its nodes and removes their data
 
 test('a demo that is killed takes its nodes along', async () => {
   const demo = new SkerryCommand(['demo', '--port=0'], { TMPDIR: scratchDir() })
-  const printed = await demo.prints('_skerry/status')
-  const urls = Array.from(printed.matchAll(/ (http:\/\/\S+) +pid /g), ([, url]) => url ?? '')
+  const urls = urlsOf(await demo.prints('_skerry/status'))
   expect(await answering(urls)).toEqual(urls)
   demo.kill('SIGKILL')
   await demo.ending()
@@ -64,6 +83,17 @@ test('a demo whose port is taken exits 1 and says so', async () => {
   expect(code).toBe(1)
   expect(stderr).toMatch(/^SKERRY_DEMO_FAILED: .*SKERRY_LISTEN_FAILED/)
 })
+
+async function expectCleanEnd(demo: SkerryCommand, dir: string): Promise<void> {
+  const { code, stdout } = await demo.ending()
+  expect(code).toBe(0)
+  expect(readdirSync(dir)).toEqual([])
+  expect(pidsOf(stdout).filter(isAlive)).toEqual([])
+}
+
+function urlsOf(stdout: string): string[] {
+  return Array.from(stdout.matchAll(/ (http:\/\/\S+) +pid /g), ([, url]) => url ?? '')
+}
 
 /** Lists the nodes that still serve. */
 async function answering(urls: readonly string[]): Promise<string[]> {

@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface, type Interface } from 'node:readline'
 import { skerryError } from '../../core/errors.ts'
 import { stopRequest } from '../stop.ts'
 import type { Trio } from './divergence.ts'
@@ -24,6 +25,7 @@ export class Demo {
   #nodeFails: (error: unknown) => void = () => undefined
   #proxy: LinkProxy | undefined
   #dir: string | undefined
+  #input: Interface | undefined
   #stopping = false
 
   constructor(main: string, flags: DemoFlags) {
@@ -100,10 +102,28 @@ export class Demo {
       ['see the links', `curl ${south.url}/_skerry/status`],
     ])
     screen.good(`Open ${leader.url} in a browser to see the dashboard.`)
+    this.#offerToCut(this.#proxy!)
+  }
+
+  /** Cuts and heals the link in turn, at each line of input. The demo goes on if the input ends. */
+  #offerToCut(proxy: LinkProxy): void {
+    let isCut = false
+    this.#screen.line('Press Enter here to cut the leader off again, and watch it there.')
+    this.#input = createInterface({ input: process.stdin }).on('line', () => {
+      isCut = !isCut
+      if (isCut) {
+        proxy.cut()
+        this.#screen.line('The link is cut. Write on any node, then press Enter to heal it.')
+      } else {
+        proxy.heal()
+        this.#screen.line('The link is healed, and the nodes catch up. Press Enter to cut it.')
+      }
+    })
   }
 
   async #cleanUp(): Promise<void> {
     this.#stopping = true
+    this.#input?.close()
     this.#proxy?.close()
     await Promise.all(this.#processes.map((node) => node.stop()))
     this.#cleanUpNow()
