@@ -35,6 +35,7 @@ test('list searches, filters and pages, with the newest first', async () => {
   expect(await listed(app, '--page', '2')).toEqual([3])
   expect(await listed(app, 'NORTH', 'south')).toEqual([1, 'Cy North'])
   expect(await listed(app, 'ørsted')).toEqual([1, 'Bob Ørsted'])
+  expect(await listed(app, 'orsted', 'BÖB')).toEqual([1, 'Bob Ørsted'])
   expect(await listed(app, '.*')).toEqual([0])
   expect(await listed(app, '--suspended')).toEqual([1, 'Bob Ørsted'])
   expect(JSON.parse((await account(app, 'list', 'id-1', '--json')).stdout)).toEqual({

@@ -69,6 +69,7 @@ test('the list is sorted, searched and paged', async () => {
     total: 102,
     people: [{ name: 'Zoë 101' }, { name: 'Zoë 102' }],
   })
+  expect(await api.list('search=zoe 77')).toMatchObject({ people: [{ name: 'Zoë 77' }] })
   expect(await api.call('GET', 'people?offset=-1')).toMatchObject({ status: 400 })
 })
 

@@ -1,3 +1,4 @@
+import { folded } from '../../../core/query/texts.ts'
 import type { Quota } from '../../../state/quota.ts'
 import {
   type Account,
@@ -41,7 +42,7 @@ export class Directory {
 
   list(query: AccountQuery): AccountPage {
     const { search = '', suspended, heaviest, page = 1, limit = DEFAULT_PAGE_ACCOUNTS } = query
-    const words = [...new Set(search.toLowerCase().match(/\S+/g))]
+    const words = [...new Set(folded(search).match(/\S+/g))]
     const found = (heaviest ? this.#writers() : this.#users())
       .filter((user) => !suspended || this.#isStopped(user))
       .filter((user) => words.length === 0 || hasAll(user, words))
@@ -97,6 +98,6 @@ function textOf(value: unknown): string {
 }
 
 function hasAll({ id, name, email }: Row, words: readonly string[]): boolean {
-  const text = `${id} ${textOf(name)} ${textOf(email)}`.toLowerCase()
+  const text = folded(`${id} ${textOf(name)} ${textOf(email)}`)
   return words.every((word) => text.includes(word))
 }
