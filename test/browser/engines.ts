@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
+import { freePort } from '../support/free-port.ts'
 import { whyMissing } from '../support/packages.ts'
 import { Cutter } from './cutter.ts'
 
@@ -69,16 +70,7 @@ function webKitWith(flags: string[]): BrowserEngine {
     whyMissing: () =>
       whyMissing('webkit2gtk-driver', miniBrowser) ?? whyMissing('xvfb', () => found('which Xvfb')),
     async open(url, home) {
-      const screen = started('Xvfb', ['-displayfd', '1', '-nolisten', 'tcp'], {}, 'SIGTERM')
-      const [display] = (await once(screen.output, 'data')) as [Buffer]
-      const { kill, pid } = started(miniBrowser(), [...flags, url], {
-        HOME: home,
-        DISPLAY: `:${String(display).trim()}`,
-        NO_AT_BRIDGE: '1',
-        // Containers have neither a graphics card nor the namespaces that the sandbox needs.
-        WEBKIT_DISABLE_COMPOSITING_MODE: '1',
-        WEBKIT_DISABLE_SANDBOX_THIS_IS_DANGEROUS: '1',
-      })
+      const { kill, pid } = started(miniBrowser(), [...flags, url], await startDisplay(home))
       const killStorageProcess = async () => {
         const child = childNamed(pid, 'WebKitNetwork')!
         process.kill(child, 'SIGKILL')
@@ -86,6 +78,30 @@ function webKitWith(flags: string[]): BrowserEngine {
       }
       return { kill, killStorageProcess }
     },
+  }
+}
+
+/** Starts WebKit's WebDriver server for one test. Returns its address, and the capabilities to ask it for. */
+export async function startWebKitDriver(home: string) {
+  const port = await freePort()
+  started('WebKitWebDriver', ['--host=127.0.0.1', `--port=${port}`], await startDisplay(home))
+  const url = `http://127.0.0.1:${port}`
+  await expect.poll(async () => (await fetch(`${url}/status`)).ok).toBe(true)
+  const browser = { binary: miniBrowser(), args: ['--automation'] }
+  return { url, capabilities: { 'webkitgtk:browserOptions': browser } }
+}
+
+/** Starts a virtual display, and returns the environment in which WebKit uses it. */
+async function startDisplay(home: string) {
+  const screen = started('Xvfb', ['-displayfd', '1', '-nolisten', 'tcp'], {}, 'SIGTERM')
+  const [display] = (await once(screen.output, 'data')) as [Buffer]
+  return {
+    HOME: home,
+    DISPLAY: `:${String(display).trim()}`,
+    NO_AT_BRIDGE: '1',
+    // Containers have neither a graphics card nor the namespaces that the sandbox needs.
+    WEBKIT_DISABLE_COMPOSITING_MODE: '1',
+    WEBKIT_DISABLE_SANDBOX_THIS_IS_DANGEROUS: '1',
   }
 }
 
