@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { signIn } from '../client.ts'
 import { sessionToken } from '../core/session.ts'
-import { dropDrafts } from './data/drafts.ts'
+import { useDrafts } from './data/drafts.ts'
 import { focus } from './parts.tsx'
 import { usePermissions } from './permissions.ts'
 import { keepToken, keptToken, NODE_URL, requestErrorOf } from './session.ts'
@@ -17,8 +17,9 @@ export interface AccessProps {
 /** Shows who is signed in, and lets the user sign in or out. */
 export function Access({ held, refusal, changed }: AccessProps) {
   const permissions = usePermissions()
+  const drafts = useDrafts()
   const [asked, setAsked] = useState(false)
-  if (refusal !== undefined) return null
+  if (refusal !== undefined && !held) return null
   if (asked) {
     return (
       <div class="token-row">
@@ -36,7 +37,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
     )
   }
   const forget = (): void => {
-    if (!dropDrafts()) return
+    if (!drafts.discardAll()) return
     keepToken(undefined)
     changed()
   }
@@ -63,6 +64,9 @@ export function Access({ held, refusal, changed }: AccessProps) {
 function whyOf(held: boolean, refusal = ''): string {
   if (refusal === '') return 'Your permissions decide what you can see and do.'
   if (!held) return 'Whoever runs this node can give you a password or a token.'
+  if (refusal === 'none')
+    return 'You are signed in, but your permissions allow nothing in the dashboard. It needs the permission to read whole paths, or to monitor the node. Use your app instead, or sign in as somebody else.'
+  if (sessionToken(keptToken())) return 'Your session has ended. Sign in again.'
   if (refusal === 'token-expired')
     return 'Your token has expired. Sign in again, or ask whoever runs the node for a new one.'
   return 'The node does not take this token. Check that it is whole. It may also have been withdrawn, or belong to another node.'
@@ -72,7 +76,7 @@ function whyOf(held: boolean, refusal = ''): string {
 export function SignIn({ held, refusal, changed }: AccessProps) {
   return (
     <div class="panel token">
-      <h2>Sign in</h2>
+      <h2>{held && refusal === 'none' ? 'Nothing to show' : 'Sign in'}</h2>
       <p role="alert">{whyOf(held, refusal)}</p>
       <PasswordForm changed={changed} />
       <TokenForm changed={changed} />

@@ -13,13 +13,17 @@ import { OnDemand } from './on-demand.tsx'
 import { Overview } from './overview/overview.tsx'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
 import { type Route, useRoute } from './route.ts'
-import { type Loaded, useLoaded, usePolled } from './poll.ts'
-import { CallerPermissions, PermissionsContext, permissionsOf } from './permissions.ts'
+import { type Loaded, usePolled } from './poll.ts'
+import {
+  type CallerPermissions,
+  PermissionsContext,
+  usePermissions,
+  usePolledPermissions,
+} from './permissions.ts'
 import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
 import { clockTime, shortMoment } from './time.ts'
 import { views } from './views.ts'
-import { reasonIn } from '../core/error-reasons.ts'
 
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
@@ -37,15 +41,14 @@ export function App() {
 }
 
 function SessionPage({ changed }: { readonly changed: () => void }) {
-  const [refusals, setRefusals] = useState(0)
-  const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
+  const session = useMemo(() => new Session(keptToken()), [])
   useEffect(() => {
     session.keepAlive(changed)
     return () => session.close()
   }, [session])
-  const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)
+  const { permissions: rights, refusal } = usePolledPermissions(session)
+  const loaded = usePolled(useStatusLoader(session, rights.mayAny('monitor')), STATUS_INTERVAL_MS)
   const place = useRoute()
-  const { rights, refusal } = usePermissionsOf(session, refusals)
   useRecovery(loaded.error !== undefined)
   const status = loaded.value?.status
   const verdict = useVerdict(status)
@@ -83,20 +86,6 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
       </FleetContext.Provider>
     </PermissionsContext.Provider>
   )
-}
-
-/**
- * Loads the dashboard user's permissions. Also returns the reason if the node denies access.
- * @param refusals counts the HTTP 401 responses so far. After the first one the permissions are loaded again, since the
- * user's token may have expired.
- */
-function usePermissionsOf(session: Session, refusals: number) {
-  const { value, error } = useLoaded(() => permissionsOf(session), [session, refusals > 0])
-  const permissions = useMemo(() => new CallerPermissions(value), [value])
-  const isNone = !permissions.mayAny('read') && !permissions.mayAny('monitor')
-  const refusal =
-    error?.status === 401 ? (reasonIn(error) ?? 'invalid') : isNone ? 'none' : undefined
-  return { rights: permissions, refusal }
 }
 
 /** Dispatches the browser event `online` when a failing node responds again, so the WebSocket reconnects at once. */
@@ -233,14 +222,23 @@ interface TabProps {
   readonly verdict: Verdict | undefined
 }
 
+function Asking() {
+  return <p class="quiet">Asking the node…</p>
+}
+
 function Tab({ tab, session, place, look, verdict }: TabProps) {
-  if (look === undefined) return <p class="quiet">Asking the node…</p>
+  const { answer } = usePermissions()
+  if (look === undefined) return <Asking />
   const { status, turn } = look
   if (tab === 'data' || status === undefined) {
+    // Drafts belong to a user, who must be known first.
+    if (answer === undefined) return <Asking />
     // Include the conflict count, since a conflict that this node wins changes no entry.
     const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / RELOAD_POLLS)
     const withheld = status?.sync.withheld ?? 0
-    return <Data {...{ session, place, change, withheld }} />
+    // Other permissions load everything anew, so that nothing forbidden stays on the screen.
+    const key = JSON.stringify([answer.name, answer.rights])
+    return <Data key={key} {...{ session, place, change, withheld }} />
   }
   const shared = { session, status, place, tick: turn, verdict: verdict! }
   if (tab === 'overview') return <Overview {...shared} />

@@ -114,6 +114,19 @@ export function visible(text: string): string {
   return text.replace(UNSEEN, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
+/** Shows the spaces at the ends of a path's segments as `␣`, since `a` and `a ` would look the same. */
+export function markSpaces(path: string): string {
+  return path.replace(/\p{Zs}+/gu, (spaces, at: number) => {
+    const neighbours = [path[at - 1] ?? '/', path[at + spaces.length] ?? '/']
+    return neighbours.includes('/') ? '␣'.repeat(spaces.length) : spaces
+  })
+}
+
+/** Makes each character of a path or a field's name visible. */
+export function visiblePath(path: string): string {
+  return visible(markSpaces(path))
+}
+
 /** Truncates a text, and escapes its invisible characters. */
 export function cut(text: string, characters: number): string {
   return text.length > characters ? `${visible(text.slice(0, characters))}…` : visible(text)

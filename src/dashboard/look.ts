@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks'
 import { type Verdict, verdictOf } from '../features/status/verdict.ts'
-import { RequestError, type Session } from './session.ts'
+import { isDenied, RequestError, type Session } from './session.ts'
 import type { Status } from './status.ts'
 import { shortMoment } from './time.ts'
 
@@ -10,8 +10,14 @@ export interface PolledStatus {
   readonly turn: number
 }
 
-/** Returns a function that fetches the node's status. After a 401 or 403, later calls only check liveness. */
-export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
+/**
+ * Returns a function that fetches the node's status. After a 401 or 403, later calls only check liveness, until the
+ * user's permissions change.
+ */
+export function useStatusLoader(
+  session: Session,
+  mayMonitor: boolean,
+): () => Promise<PolledStatus> {
   return useMemo(() => {
     let isRefused = false
     let turn = 0
@@ -24,12 +30,12 @@ export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
       try {
         return { status: await session.json<Status>('_skerry/status'), turn }
       } catch (error) {
-        if (!(error instanceof RequestError) || ![401, 403].includes(error.status)) throw error
+        if (!(error instanceof RequestError) || !isDenied(error)) throw error
         isRefused = true
         return { status: undefined, turn }
       }
     }
-  }, [session])
+  }, [session, mayMonitor])
 }
 
 export function useVerdict(status: Status | undefined): Verdict | undefined {

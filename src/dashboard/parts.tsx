@@ -3,13 +3,16 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { RequestError } from './session.ts'
 
 export function Failure({ error }: { error: RequestError }) {
+  const { code, status, message } = error
+  // Meeting somebody else's write is no fault, so there is no code to look up.
+  const isFault = status !== 412
   return (
     <p class="failure" role="alert">
-      <code>{error.code}</code>
-      {error.status > 0 && !error.code.startsWith('HTTP') && (
-        <span class="quiet"> {error.status}</span>
+      {isFault && <code>{code}</code>}
+      {isFault && status > 0 && !code.startsWith('HTTP') && (
+        <span class="quiet"> {status}</span>
       )}{' '}
-      {error.message}
+      {message}
     </p>
   )
 }

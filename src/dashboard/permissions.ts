@@ -1,7 +1,12 @@
 import { createContext } from 'preact'
-import { useContext } from 'preact/hooks'
+import { useContext, useMemo } from 'preact/hooks'
+import { reasonIn } from '../core/error-reasons.ts'
 import { covers, EVERYTHING } from '../core/path.ts'
-import { Session } from './session.ts'
+import { usePolled } from './poll.ts'
+import { type RequestError, requestErrorOf, type Session } from './session.ts'
+
+/** Interval between polls of the permissions, which change with the user's roles. */
+const POLL_MS = 2000
 
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
@@ -36,12 +41,37 @@ export class CallerPermissions {
 }
 
 /**
- * Loads the visitor's permissions.
- * @throws RequestError with status 401 if the token is missing or refused
+ * Keeps the visitor's permissions current.
+ * @returns also the `refusal`: why the node wants another token, or `none` if the permissions allow no view
  */
-export function permissionsOf(session: Session): Promise<PermissionsAnswer> {
-  // Uses a separate session, so that a refusal does not make the page ask for the permissions again.
-  return new Session(session.token, () => undefined).json<PermissionsAnswer>('?api=rights')
+export function usePolledPermissions(session: Session) {
+  const load = useMemo(() => permissionsLoader(session), [session])
+  const { value, error } = usePolled(load, POLL_MS)
+  const permissions = useMemo(() => new CallerPermissions(value), [JSON.stringify(value)])
+  const isNone = !permissions.mayAny('read') && !permissions.mayAny('monitor')
+  const refusal =
+    error?.status === 401 ? (reasonIn(error) ?? 'invalid') : isNone ? 'none' : undefined
+  return { permissions, refusal }
+}
+
+/** Returns a function that loads the permissions. It sends no token again that the node has refused. */
+function permissionsLoader(session: Session): () => Promise<PermissionsAnswer> {
+  let refused: RequestError | undefined
+  const ask = () => session.json<PermissionsAnswer>('?api=rights')
+  const askAgainIfChanged = (error: RequestError) => {
+    if (reasonIn(error) !== 'permissions-changed') throw error
+    return ask()
+  }
+  return async () => {
+    if (refused) throw refused
+    try {
+      return await ask().catch(askAgainIfChanged)
+    } catch (thrown) {
+      const error = requestErrorOf(thrown)
+      if (error.status === 401) refused = error
+      throw error
+    }
+  }
 }
 
 export const PermissionsContext = createContext(new CallerPermissions())

@@ -1,12 +1,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { type RequestError, requestErrorOf } from './session.ts'
+import { isDenied, isTransient, type RequestError, requestErrorOf } from './session.ts'
 
-/** Wait before a request that did not reach the node is repeated. */
-const RETRY_MS = 2000
+/** Wait before a read is repeated after a transient failure. */
+export const RETRY_MS = 2000
 
 /** The last loaded value, and any failure since. */
 export interface Loaded<T> {
-  /** The last value loaded; it is kept while later loads fail. */
+  /** The last value loaded; it is kept while later loads fail, unless the node denies access. */
   readonly value: T | undefined
   /** The time at which the value was loaded, in milliseconds since the epoch. */
   readonly loadedMs: number | undefined
@@ -55,7 +55,7 @@ export function usePolled<T>(load: () => Promise<T>, everyMs: number): Loaded<T>
 }
 
 /**
- * Loads whenever a dependency changes, and retries while the node can't be reached. The late answer of an
+ * Loads whenever a dependency changes, and retries after a transient failure. The late answer of an
  * earlier load is dropped.
  */
 export function useLoaded<T>(load: () => Promise<T>, dependencies: readonly unknown[]): Loaded<T> {
@@ -69,7 +69,7 @@ export function useLoaded<T>(load: () => Promise<T>, dependencies: readonly unkn
     })
   }, [...dependencies, tries])
   useEffect(() => {
-    if (loaded.error?.code !== 'UNREACHED') return undefined
+    if (loaded.error === undefined || !isTransient(loaded.error)) return undefined
     const timer = setTimeout(() => setTries(tries + 1), RETRY_MS)
     return () => clearTimeout(timer)
   }, [loaded])
@@ -84,6 +84,10 @@ async function attempt<T>(load: () => Promise<T>): Promise<(last: Loaded<T>) => 
   } catch (thrown) {
     const error = requestErrorOf(thrown)
     const now = Date.now()
-    return ({ failingSinceMs = now, ...last }) => ({ ...last, error, failingSinceMs })
+    return ({ failingSinceMs = now, ...last }) => ({
+      ...(isDenied(error) ? NOTHING : last),
+      error,
+      failingSinceMs,
+    })
   }
 }

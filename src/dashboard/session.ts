@@ -15,6 +15,8 @@ const ANSWER_TIMEOUT_MS = 15_000
 /** Matches a token that is valid in an HTTP header. */
 const TOKEN = /^[\x21-\x7e]+$/
 
+const PATH_TAKEN = 'An entry is stored at this path already. It was left as it is.'
+
 export class RequestError extends Error {
   /** The node's error code, or `UNREACHED` if there was no response. */
   readonly code: string
@@ -29,6 +31,22 @@ export class RequestError extends Error {
   }
 }
 
+/** Creates the error of a write that was not made, because the entry is no longer as the user saw it. */
+export function entryChanged(): RequestError {
+  const message = 'Somebody has just changed this entry. Look at their change, then try again.'
+  return new RequestError('SKERRY_PRECONDITION_FAILED', 412, message)
+}
+
+/** True if the same request may succeed a moment later. */
+export function isTransient({ code, status }: RequestError): boolean {
+  return code === 'UNREACHED' || status === 408 || status === 429 || status >= 500
+}
+
+/** True if the user may not see what was asked for. What was loaded earlier must then leave the screen. */
+export function isDenied({ status }: RequestError): boolean {
+  return status === 401 || status === 403
+}
+
 export interface RequestOptions extends RequestInit {
   /** Timeout in milliseconds; default 15,000. */
   readonly timeoutMs?: number
@@ -39,12 +57,9 @@ export class Session {
   token: string | undefined
   #client: Client | undefined
   #cancelIdle: (() => void) | undefined
-  readonly #unauthenticated: () => void
 
-  /** Creates a dashboard session. `unauthenticated` is called for each HTTP response with status 401. */
-  constructor(token: string | undefined, unauthenticated: () => void) {
+  constructor(token: string | undefined) {
     this.token = token
-    this.#unauthenticated = unauthenticated
   }
 
   get client(): Client {
@@ -89,8 +104,10 @@ export class Session {
     const response = await answerOf(new URL(`./${path}`, NODE_URL), { ...init, headers })
     if (response.ok || response.status === 304) return response
     const refusal = await refusalOf(response)
-    if (response.status === 401) this.#unauthenticated()
-    throw refusal
+    if (response.status !== 412) throw refusal
+    // The node's own message speaks of headers and version ids.
+    if (headers.has('if-none-match')) throw new RequestError(refusal.code, 412, PATH_TAKEN)
+    throw headers.has('if-match') ? entryChanged() : refusal
   }
 
   async json<T>(path: string): Promise<T> {

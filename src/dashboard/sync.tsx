@@ -3,7 +3,7 @@ import { clockWords, followerWords } from '../features/status/verdict.ts'
 import { counted, spanOf } from '../features/status/format.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
 import { shortIds } from './ids.ts'
-import { visible } from './json.ts'
+import { visible, visiblePath } from './json.ts'
 import { hashOf } from './route.ts'
 import { RequestError } from './session.ts'
 import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus } from './status.ts'
@@ -34,7 +34,7 @@ function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
             <th scope="row">{below === '' ? 'others' : visible(below)}</th>
             <td>{count.toLocaleString()}</td>
             <td>
-              <code>{visible(path)}</code>
+              <code>{visiblePath(path)}</code>
             </td>
             <td>{nearest !== undefined && <code>{nearest}?</code>}</td>
           </tr>
@@ -58,7 +58,7 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
             <th scope="row">{client === '' ? 'without a name' : client}</th>
             <td>{writes.toLocaleString()}</td>
             <td>
-              <code>{visible(path)}</code>
+              <code>{visiblePath(path)}</code>
             </td>
             <td>{refusalWords(cause)}</td>
             <td>{device && <code>{device}</code>}</td>
@@ -108,7 +108,7 @@ function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
       {links.map(({ peer, refused }) =>
         refused.named.map(({ path, why }) => (
           <p class="failure" key={`${peer} ${path}`}>
-            Not taken from {peer && shortIds(peer)}: <code>{visible(path)}</code>: {why}
+            Not taken from {peer && shortIds(peer)}: <code>{visiblePath(path)}</code>: {why}
           </p>
         )),
       )}

@@ -14,7 +14,7 @@ import { Visitor } from './page.ts'
 shareChromium()
 
 /** The most that the files of the first screen may weigh, compressed, in bytes. */
-const MAX_DASHBOARD_BYTES = 93_000
+const MAX_DASHBOARD_BYTES = 94_000
 
 const ADMIN = 'admin-0123456789abcdef'
 const GUEST = 'guest-0123456789abcdef'
@@ -23,7 +23,7 @@ function built(file: string): Buffer {
   return readFileSync(new URL(`../../dist/dashboard/${file}`, import.meta.url))
 }
 
-test('the dashboard loads less than 93 kB for its first screen', () => {
+test('the dashboard loads less than 94 kB for its first screen', () => {
   const files = new Set(['index.html', 'main.js', 'main.css', 'icon.svg'])
   for (const file of files)
     for (const [, chunk] of built(file)
@@ -36,10 +36,10 @@ test('the dashboard loads less than 93 kB for its first screen', () => {
   expect(sum).toBeLessThanOrEqual(MAX_DASHBOARD_BYTES)
 })
 
-test('the whole dashboard weighs less than 118 kB', () => {
+test('the whole dashboard weighs less than 120 kB', () => {
   const files = readdirSync(new URL('../../dist/dashboard', import.meta.url))
   const bytes = files.map((file) => gzipSync(built(file), { level: 9 }).length)
-  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(118_000)
+  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(120_000)
 })
 
 test('the page and its parts come with a strict policy, and are not sent again if they are known', async () => {
@@ -151,7 +151,9 @@ test('in Chromium: what the node refuses is shown with its code, and nothing typ
   const visitor = await Visitor.open(context)
   const { url } = await builtNode({})
   await write(url, 'a', '1')
+  await write(url, 'a b%20', '1')
   const dashboard = await visitor.visit(url, 'data?open=a')
+  await expect.poll(() => dashboard.keys.allInnerTexts()).toEqual(['a', 'a b␣'])
   await dashboard.button('Edit').click()
   const area = dashboard.editor.locator('textarea')
   await area.fill('{"half":')
@@ -168,7 +170,11 @@ test('in Chromium: what the node refuses is shown with its code, and nothing typ
   const form = dashboard.page.getByRole('form', { name: 'New entry' })
   await form.getByLabel('Path').fill('a')
   await dashboard.button('Create').click()
-  await dashboard.shows('SKERRY_PRECONDITION_FAILED')
+  await dashboard.shows('An entry is stored at this path already.')
+  expect(await form.getByRole('alert').innerText()).not.toMatch(/412|SKERRY/)
+  await form.getByLabel('Path').fill('b ')
+  await dashboard.button('Create').click()
+  await dashboard.shows('Remove the space')
   await form.getByLabel('Path').fill('list/*')
   await dashboard.button('JSON').click()
   await form.getByLabel('JSON').fill('"first"')

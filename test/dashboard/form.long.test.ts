@@ -69,7 +69,14 @@ test('in Chromium: the form follows the schema, sends only what was edited, and 
   await area.fill((await area.inputValue()).replace(/"tags": \[[^\]]*\]/, '"tags": null'))
   expect(await save(dashboard)).toBe('[{"op":"add","path":"/tags","value":null}]')
   expect(await (await fetch(`${url}/?api=members&path=stock/lamp`)).json()).toEqual({
-    counts: [{ names: ['left'], isBelowZero: true, isInDoubt: false }],
+    counts: [
+      {
+        names: ['left'],
+        assigned: expect.any(String) as string,
+        isBelowZero: true,
+        isInDoubt: false,
+      },
+    ],
     schema,
   })
   expect(visitor.complaints).toEqual([])
@@ -208,4 +215,86 @@ test('in Chromium: the form saves what was typed while sales arrive', async (con
   await dashboard.button('Save').click()
   await editor.getByText('Somebody has just changed this entry').waitFor()
   expect(await data()).toMatchObject({ price: 14, left: 7 })
+})
+
+test("in Chromium: a stocktake asks before it replaces somebody else's", async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  await state.set('stock/lamp', { left: 11 })
+  await state.add('stock/lamp', { left: -1 })
+  const left = async () => (await state.get<{ left: number }>('stock/lamp'))?.data.left
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  const { page, editor } = dashboard
+  const takeStock = async (counted: number) => {
+    await expect.poll(() => dashboard.value.innerText()).toContain(String(await left()))
+    await dashboard.button('Edit').click()
+    await field(dashboard, 'left').fill(String(counted))
+  }
+  /** Waits for the question, and checks that the other number still stands. */
+  const keepMineOver = async (theirs: number) => {
+    await editor.getByRole('row', { name: new RegExp(`left \\d+ ${theirs}`) }).waitFor()
+    expect(await left()).toBe(theirs)
+    await dashboard.button('Keep mine only').click()
+    await dashboard.button('Edit').waitFor()
+  }
+
+  await takeStock(20)
+  await state.patch('stock/lamp', { left: 30 })
+  await keepMineOver(30)
+  expect(await left()).toBe(20)
+
+  // The other stocktake arrives while this one is being sent.
+  await takeStock(21)
+  await page.route('**/stock/lamp', async (route) => {
+    if (route.request().method() === 'PATCH' && (await left()) === 20) {
+      await state.patch('stock/lamp', { left: 31 })
+    }
+    await route.continue()
+  })
+  await dashboard.button('Save').click()
+  await keepMineOver(31)
+
+  // The form has the new number, but has not yet heard that it is a stocktake.
+  await takeStock(22)
+  let release = () => {}
+  const gate = new Promise<void>((resolve) => (release = resolve))
+  await page.route(/api=members/, (route) => gate.then(() => route.continue()))
+  await state.patch('stock/lamp', { left: 32 })
+  await editor.getByText('now 32').waitFor()
+  await page.keyboard.press('Enter')
+  release()
+  await editor.getByText('Somebody has just changed this entry').waitFor()
+  await keepMineOver(32)
+  expect(await left()).toBe(22)
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
+test('in Chromium: a half-typed number or name stays in the draft, and keeps it from being saved', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  await state.set('stock/lamp', { prices: [5, 6, 7] })
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  const { page, editor } = dashboard
+  const leaveAndReturn = async () => {
+    await dashboard.open('stock/desk')
+    await dashboard.open('stock/lamp')
+  }
+  const isSavable = async () => (await page.locator('form.editor:valid').count()) === 1
+  await dashboard.button('Edit').click()
+  await field(dashboard, '3').clear()
+  await field(dashboard, '3').pressSequentially('1,250')
+  await dashboard.button('Remove prices.1').click()
+  await leaveAndReturn()
+  expect(await field(dashboard, '2').inputValue()).toBe('1,250')
+  await editor.getByText('Type a number').waitFor()
+  expect(await isSavable()).toBe(false)
+  await field(dashboard, '2').fill('1250')
+
+  await dashboard.button('Add a field…').click()
+  await page.keyboard.type('colour')
+  await leaveAndReturn()
+  expect(await field(dashboard, 'Name of the new field').inputValue()).toBe('colour')
+  expect(await isSavable()).toBe(false)
+  await dashboard.button('Add').click()
+  expect(await save(dashboard)).toBe('{"prices":[6,1250],"colour":""}')
 })

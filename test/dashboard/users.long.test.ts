@@ -44,6 +44,18 @@ async function usersPage(context: TestContext, roles = ROLES) {
   return { office, manager, page: manager.page, api: new AdminApi(office) }
 }
 
+/** A node with a sale and a secret, where each user has the role of the given name. */
+async function officeOf(roleByUser: Record<string, string>, roles = ROLES) {
+  const people = await Promise.all(
+    Object.entries(roleByUser).map(([name, role]) => account(name, undefined, role)),
+  )
+  const { path: tokenFile } = await tokenFileWith({ roles, people, tokens: TOKENS })
+  const office = await builtNode({ tokenFile, managePeople: true })
+  await office.state.set('sales/1', { total: 1 })
+  await office.state.set('wages/1', { note: 'secret' })
+  return { url: office.url, api: new AdminApi(office) }
+}
+
 test("an invited user sets a password, and works at a disconnected shop past the first token's expiry", async (context) => {
   const { office, manager, page, api } = await usersPage(context)
   let passedMs = 0
@@ -165,4 +177,76 @@ test('the Users page adds and removes teams, and saves the others as they are sp
     'viewer:green',
     'viewer:red',
   ])
+})
+
+test('a draft waits for its user after their session has ended, and no other user sees it', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, api } = await officeOf({ mia: 'operator', sam: 'cashier' })
+  await visitor.context.clock.install()
+  const dashboard = await visitor.visit(url, 'data?open=sales/1')
+  const { page } = dashboard
+  const expectNoDraftForSam = async () => {
+    await signIn(page, 'sam')
+    await expect.poll(() => dashboard.keys.count()).toBe(1)
+    expect(await page.getByText('Not saved').count()).toBe(0)
+    await dashboard.button('Edit').click()
+    expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('1')
+  }
+  await signIn(page, 'mia')
+  await dashboard.button('Edit').click()
+  await page.getByLabel('total', { exact: true }).fill('77')
+  await visitor.context.clock.fastForward(13 * HOUR_MS)
+  await expectNoDraftForSam()
+
+  await dashboard.button('Sign out').click()
+  await signIn(page, 'mia')
+  expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('77')
+  await api.call('DELETE', 'people/mia')
+  await dashboard.shows('Your session has ended')
+  await expectNoDraftForSam()
+})
+
+test('a user whose role allows no view is told so, and can sign out', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url } = await officeOf(
+    { ada: 'carer', bob: 'sensor' },
+    {
+      ...ROLES,
+      carer: [{ verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } }],
+      sensor: [{ verbs: ['write'], paths: ['readings/*'] }],
+    },
+  )
+  const dashboard = await visitor.visit(url)
+  for (const name of ['ada', 'bob']) {
+    await signIn(dashboard.page, name)
+    await dashboard.shows('You are signed in, but')
+    await dashboard.shows(`as ${name}`)
+    await dashboard.button('Sign out').click()
+    await dashboard.shows('can give you a password')
+  }
+})
+
+test('a change of roles reaches the buttons, the tabs and the open entry without a reload', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, api } = await officeOf({ sam: 'reader' })
+  const become = (role: string) => api.call('PATCH', 'people/sam', { roles: [role] })
+  const dashboard = await visitor.visit(url, 'data?open=sales/1')
+  const { page, entry } = dashboard
+  await signIn(page, 'sam')
+  await dashboard.value.waitFor()
+  await become('operator')
+  await dashboard.tab('Users').waitFor()
+  await dashboard.button('Edit').click()
+  await page.getByLabel('total', { exact: true }).fill('77')
+  await dashboard.open('wages/1')
+  await entry.getByText('secret').first().waitFor()
+
+  await become('reader')
+  await entry.getByText('SKERRY_FORBIDDEN').first().waitFor()
+  await dashboard.tab('Users').waitFor({ state: 'detached' })
+  await expect.poll(() => page.getByText('secret').count()).toBe(0)
+  await dashboard.open('sales/1')
+  await dashboard.shows('You may no longer change this entry')
+  expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('77')
+  expect(await dashboard.button('Save').isDisabled()).toBe(true)
 })

@@ -2,12 +2,14 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { showFault } from './area.tsx'
-import { draftOf, keepDraft, NEW_ENTRY } from './drafts.ts'
+import { NEW_ENTRY, type NewDraft, useDraft } from './drafts.ts'
 import { Leaving } from './editor.tsx'
 import { faultOf } from '../../core/json-syntax.ts'
 import { useFields } from './fields.ts'
+import { useValidity } from './inputs.tsx'
 import { write } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
+import { UnfinishedInputs } from './unfinished.ts'
 
 export interface ComposerProps {
   readonly session: Session
@@ -19,9 +21,23 @@ export interface ComposerProps {
 
 const INITIAL_TEXT = '{}'
 
+const KEY_REUSED = 'SKERRY_IDEMPOTENCY_KEY_REUSED'
+
 /** A form that creates an entry. If its path ends in `*`, the node generates the last segment. */
 export function Composer({ session, path: first, done }: ComposerProps) {
-  const { path, text, type, isChanged } = useNewEntry(first)
+  const { draft, isChanged, change, drop } = useDraft<NewDraft>(
+    NEW_ENTRY,
+    () => ({
+      path: first,
+      text: INITIAL_TEXT,
+      base: null,
+      unfinished: [],
+      idempotencyKey: newKey(),
+    }),
+    ({ path, text }) => path !== first || text !== INITIAL_TEXT,
+  )
+  const { path, text, idempotencyKey } = draft
+  const unfinished = new UnfinishedInputs(draft.unfinished, (all) => change({ unfinished: all }))
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
   const [leaving, setLeaving] = useState(false)
@@ -31,7 +47,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   const members = useFields(session, path)
   const pushes = path.endsWith('*')
   const leave = (made?: string): void => {
-    keepDraft(NEW_ENTRY, undefined)
+    drop()
     done(made)
   }
   const ask = (): void => (isChanged ? setLeaving(true) : leave())
@@ -42,10 +58,12 @@ export function Composer({ session, path: first, done }: ComposerProps) {
     setBusy(true)
     setError(undefined)
     try {
-      const index = await write(session, path, text)
+      const index = await write(session, path, text, { idempotencyKey })
       leave(pushes ? path.slice(0, -1) + index : path)
     } catch (thrown) {
-      setError(requestErrorOf(thrown))
+      const error = requestErrorOf(thrown)
+      if (error.code === KEY_REUSED) change({ idempotencyKey: newKey() })
+      setError(error)
       setBusy(false)
     }
   }
@@ -63,14 +81,14 @@ export function Composer({ session, path: first, done }: ComposerProps) {
       }}
     >
       <h2>New entry</h2>
-      <PathField path={path} changed={(typed) => type(typed, text)} />
+      <PathField path={path} changed={(typed) => change({ path: typed })} />
       <ValueTabs
         label="JSON"
         rows={8}
-        {...{ session, members, text, fault, area }}
-        changed={(json) => type(path, json)}
+        {...{ session, members, text, fault, area, unfinished }}
+        changed={(json) => change({ text: json })}
       />
-      {error && <Failure error={error} />}
+      {error?.code === KEY_REUSED ? <StoredEarlier /> : error && <Failure error={error} />}
       {leaving ? (
         <Leaving
           discard={() => leave()}
@@ -93,17 +111,18 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   )
 }
 
-function useNewEntry(first: string) {
-  const [{ path, text }, setEntry] = useState(() => {
-    const draft = draftOf(NEW_ENTRY)
-    return { path: draft?.path ?? first, text: draft?.text ?? INITIAL_TEXT }
-  })
-  const isChanged = path !== first || text !== INITIAL_TEXT
-  useEffect(() => {
-    keepDraft(NEW_ENTRY, isChanged ? { path, text, base: null } : undefined)
-  }, [path, text])
-  const type = (typed: string, json: string): void => setEntry({ path: typed, text: json })
-  return { path, text, type, isChanged }
+function StoredEarlier() {
+  return (
+    <p class="failure" role="alert">
+      Your earlier try was stored after all, without what you changed since. Edit that entry, or try
+      again to store another.
+    </p>
+  )
+}
+
+function newKey(): string {
+  // `crypto.randomUUID` is missing on a page that is served over plain HTTP.
+  return crypto.getRandomValues(new Uint32Array(4)).join('-')
 }
 
 interface PathFieldProps {
@@ -112,21 +131,27 @@ interface PathFieldProps {
 }
 
 function PathField({ path, changed }: PathFieldProps) {
-  const input = useRef<HTMLInputElement>(null)
+  // A phone's keyboard adds a space after a word that it has completed.
+  const fault = path === path.trim() ? '' : 'Remove the space at the start or end of the path.'
+  const input = useValidity<HTMLInputElement>(fault)
   useEffect(() => input.current?.focus(), [])
   return (
-    <label>
-      Path
-      <input
-        ref={input}
-        value={path}
-        required
-        placeholder="users/ada, or users/* to push to the list"
-        autocapitalize="off"
-        autocomplete="off"
-        spellcheck={false}
-        onInput={({ currentTarget }) => changed(currentTarget.value)}
-      />
-    </label>
+    <>
+      <label>
+        Path
+        <input
+          ref={input}
+          value={path}
+          required
+          aria-invalid={fault !== ''}
+          placeholder="users/ada, or users/* to push to the list"
+          autocapitalize="off"
+          autocomplete="off"
+          spellcheck={false}
+          onInput={({ currentTarget }) => changed(currentTarget.value)}
+        />
+      </label>
+      {fault !== '' && <p class="fault">{fault}</p>}
+    </>
   )
 }

@@ -1,5 +1,6 @@
 import { Fragment } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { markSpaces } from '../json.ts'
 import { go, hashOf, type Route, placeOf } from '../route.ts'
 import { PAGE_ROWS } from './listing.ts'
 import { Marked } from './preview.tsx'
@@ -116,7 +117,7 @@ export function PathLink({
 
 /** Shows a path that wraps only after its slashes, unless a segment is too long for a phone. */
 export function PathText({ path, words = [] }: { path: string; words?: readonly string[] }) {
-  const segments = path.match(SEGMENTS) ?? []
+  const segments = markSpaces(path).match(SEGMENTS) ?? []
   // A search word with a slash is highlighted in each segment that it spans.
   const parts = words.flatMap((word) => word.match(SEGMENTS) ?? [])
   return (

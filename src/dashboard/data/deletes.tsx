@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { counted, countOf } from '../../features/status/format.ts'
 import { termsOf } from '../../features/dashboard/search-terms.ts'
 import { Ask } from '../ask.tsx'
-import { visible } from '../json.ts'
+import { visible, visiblePath } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { usePermissions } from '../permissions.ts'
 import { requestErrorOf, type Session } from '../session.ts'
@@ -54,7 +54,7 @@ export function Deletes(props: ListProps) {
   const { words } = termsOf(place.filter)
   const restore = async ({ path, version }: Deleted): Promise<void> => {
     await restoreVersion(session, path, version!)
-    setOutcome(`${visible(path)} is restored.`)
+    setOutcome(`${visiblePath(path)} is restored.`)
     reload()
   }
   return (
@@ -117,8 +117,8 @@ function Bursts({
       {bursts.map((burst) => (
         <div class="burst" key={`${burst.group} ${burst.fromMs}`}>
           <span>
-            {countOf(burst.count)} entries of <strong>{visible(burst.group)}</strong> were deleted
-            together at {dayAndTime(burst.fromMs)}.
+            {countOf(burst.count)} entries of <strong>{visiblePath(burst.group)}</strong> were
+            deleted together at {dayAndTime(burst.fromMs)}.
           </span>
           <Ask
             title={`Restore all ${countOf(burst.count)}…`}
@@ -148,7 +148,7 @@ async function restoreAll(
     for (const one of queue) {
       const why = await tryRestore(session, one)
       if (why === undefined) report(`Restoring… ${countOf(++restored)} of ${countOf(all.length)}`)
-      else refusal ||= ` The first that failed is ${visible(one.path)}: ${why}`
+      else refusal ||= ` The first that failed is ${visiblePath(one.path)}: ${why}`
     }
   }
   await Promise.all(Array.from({ length: RESTORES_AT_ONCE }, work))

@@ -1,16 +1,18 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import { compact, indented } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
+import { usePermissions } from '../permissions.ts'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { showFault } from './area.tsx'
-import { type Draft, draftOf, keepDraft } from './drafts.ts'
+import { type Draft, useDraft } from './drafts.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 import type { VersionedEntry } from './watched.ts'
-import type { EntryFields } from './fields.ts'
+import { type EntryFields, countersNotResetSince } from './fields.ts'
 import { compare, includesNames, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
 import { saveEdit } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
+import { UnfinishedInputs } from './unfinished.ts'
 import type { Version } from './versions.ts'
 
 export interface EditorProps {
@@ -21,29 +23,31 @@ export interface EditorProps {
   /** The history record of the stored entry, used to show its author. */
   readonly current: Version | undefined
   readonly members: EntryFields
+  readonly reload: () => void
   readonly done: () => void
 }
 
 /** Edits an entry. After a concurrent change it shows both versions. */
 export function Editor(props: EditorProps) {
   const { session, path, entry, current, members } = props
-  const { text, type, typed, stocktakes, base, error, busy, save, discard } = useEditing(props)
+  const { text, base, isChanged, type, typed, unfinished, stocktakes, error, busy, save, discard } =
+    useEditing(props)
+  const mayWrite = usePermissions().may('write', path)
   const fault = useMemo(() => faultOf(text), [text])
   const [leaving, setLeaving] = useState(false)
   const area = useRef<HTMLTextAreaElement>(null)
   const form = useRef<HTMLFormElement>(null)
-  const isChanged = text !== textOf(base) || stocktakes.length > 0
   const data = useMemo(() => entry && compact(entry.data), [entry])
   const { before, mine, isOvertaken, theirs } = useMemo(
     () => standingOf({ base, entry, members }, fault === undefined ? text : undefined, stocktakes),
     [base, entry, members, text, stocktakes.length],
   )
-  const keep = (json: string): void => {
-    if (form.current!.reportValidity()) save(json, entry)
+  const keep = (json: string, seen = entry): void => {
+    if (mayWrite && form.current!.reportValidity()) void save(json, seen)
   }
   const submit = (): void => {
     if (fault !== undefined) showFault(area, fault)
-    else if (!isOvertaken) keep(mine!)
+    else if (!isOvertaken) keep(mine!, base)
   }
   const leave = (): void => (isChanged && !leaving ? setLeaving(true) : discard())
   return (
@@ -66,12 +70,13 @@ export function Editor(props: EditorProps) {
       <ValueTabs
         label={`JSON of ${path}`}
         rows={14}
-        {...{ session, members, text, fault, area }}
+        {...{ session, members, text, fault, area, unfinished }}
         stored={data === null ? undefined : { data, typed }}
         changed={type}
         takesFocus
       />
       {error && <Failure error={error} />}
+      {!mayWrite && <p class="notice">You may no longer change this entry.</p>}
       {isOvertaken && (
         <Overtaken
           key={theirs ?? entry?.version}
@@ -84,7 +89,7 @@ export function Editor(props: EditorProps) {
       ) : (
         !isOvertaken && (
           <div class="actions">
-            <button type="submit" class="primary" disabled={busy}>
+            <button type="submit" class="primary" disabled={busy || !mayWrite}>
               Save
             </button>
             <button type="button" onClick={leave}>
@@ -116,7 +121,7 @@ function standingOf(
   }
   const { before, mine } = withCurrentCounts(
     { before: base.data, theirs: entry.data, mine: text ?? base.data },
-    members.counts.map(({ names }) => names),
+    countersNotResetSince(base, members),
     stocktakes,
   )
   const { differences } = compare(before, entry.data, before)
@@ -149,50 +154,44 @@ export function Leaving({ discard, stay }: LeavingProps) {
   )
 }
 
-function useEditing({ session, path, entry, members, done }: EditorProps) {
-  const [draft, setDraft] = useState<Draft>(
-    () => draftOf(path) ?? { text: textOf(entry), base: entry },
-  )
-  const { text, base } = draft
+function useEditing({ session, path, entry, members, reload, done }: EditorProps) {
   const stocktakesIn = ({ typed = [] }: Draft) =>
     members.counts.map(({ names }) => names).filter((names) => includesNames(typed, names))
+  const { draft, isChanged, change, drop } = useDraft<Draft>(
+    path,
+    () => ({ text: textOf(entry), base: entry, unfinished: [] }),
+    (edited) => edited.text !== textOf(edited.base) || stocktakesIn(edited).length > 0,
+  )
+  const { text, base } = draft
   const stocktakes = stocktakesIn(draft)
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
-  // One key press may change both the text and the list of typed numbers.
-  const latest = useRef(draft)
-  const change = (changes: Partial<Draft>): void => {
-    const next = (latest.current = { ...latest.current, ...changes })
-    setDraft(next)
-    keepDraft(
-      path,
-      next.text === textOf(base) && stocktakesIn(next).length === 0 ? undefined : next,
-    )
-  }
   const type = (text: string): void => change({ text })
   const typed = (names: readonly string[]): void => {
-    const { typed: known = [] } = latest.current
+    const { typed: known = [] } = draft
     if (!includesNames(known, names)) change({ typed: [...known, names] })
   }
+  const unfinished = new UnfinishedInputs(draft.unfinished, (all) => change({ unfinished: all }))
   const discard = (): void => {
-    keepDraft(path, undefined)
+    drop()
     done()
   }
-  const saveOver = async (json: string, over: VersionedEntry | null): Promise<void> => {
+  const save = async (json: string, seen: VersionedEntry | null): Promise<void> => {
     if (busy) return
     setBusy(true)
     setError(undefined)
     try {
-      await saveEdit(session, path, { text: json, stocktakes }, over)
+      await saveEdit(session, path, { text: json, stocktakes, seen }, entry)
       discard()
     } catch (thrown) {
       setError(requestErrorOf(thrown))
+      // Without a socket, nothing else would bring the change that was in the way.
+      reload()
     } finally {
       setBusy(false)
     }
   }
-  const save = (json: string, over: VersionedEntry | null): void => void saveOver(json, over)
-  return { text, base, type, typed, stocktakes, error, busy, save, discard }
+  return { text, base, isChanged, type, typed, unfinished, stocktakes, error, busy, save, discard }
 }
 
 /** Caches each entry's indented JSON, since the editor compares its text with that JSON at every key press. */

@@ -6,13 +6,13 @@ import { useLoaded } from '../poll.ts'
 import { authorOf } from './changes.tsx'
 import { Copies } from './copies.tsx'
 import { CountNotices } from './counts.tsx'
-import { draftOf } from './drafts.ts'
+import { useDrafts } from './drafts.ts'
 import { Editor } from './editor.tsx'
 import { Files } from './files.tsx'
 import { History } from './history.tsx'
 import { useFields } from './fields.ts'
 import { type WatchedEntry, type VersionedEntry, useWatchedEntry } from './watched.ts'
-import { visible } from '../json.ts'
+import { visiblePath } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
 import { usePermissions } from '../permissions.ts'
 import { encodePath, type Session } from '../session.ts'
@@ -30,7 +30,8 @@ export interface EntryProps {
 
 export function EntryPane({ session, path, close }: EntryProps) {
   const stored = useWatchedEntry(session, path)
-  const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
+  const drafts = useDrafts()
+  const [editing, setEditing] = useState(() => drafts.get(path) !== undefined)
   const pane = useRef<HTMLElement>(null)
   const { entry, error, reload } = stored
   const { current, ...history } = useHistory(session, path, stored)
@@ -51,7 +52,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
       {(entry === undefined || (editing && !members)) && !error && <p class="quiet">Reading…</p>}
       {entry !== undefined && editing && members && (
         <Editor
-          {...{ session, path, entry, current, members }}
+          {...{ session, path, entry, current, members, reload }}
           done={() => {
             setEditing(false)
             reload()
@@ -65,7 +66,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
           {entry && members && (
             <CountNotices {...{ session, path, entry }} counts={members.counts} />
           )}
-          <Shown {...{ session, path, entry, current }} edit={() => setEditing(true)} />
+          <Shown {...{ session, path, entry, current, reload }} edit={() => setEditing(true)} />
           {hasPeers && <Copies {...{ session, path, entry }} />}
           <History path={path} {...history} />
         </>
@@ -96,11 +97,12 @@ function useHistory(
     undo: (version: string) => undoVersion(session, path, version).then(reload),
     counts: (version: string) => countsSetBack(session, path, version),
     restore: (version: string) =>
-      restoreVersion(session, path, version, entry?.version).then(reload),
+      restoreVersion(session, path, version, entry?.version).finally(reload),
   }
 }
 
-function Live({ held: { live, entry, isBehindLeader } }: { held: WatchedEntry }) {
+function Live({ held: { entry, error, isBehindLeader, ...held } }: { held: WatchedEntry }) {
+  const live = held.live && error === undefined
   const isCutOff = useFleet().cutOffFrom.length > 0
   if (entry === undefined) return null
   if (live && isCutOff) return <Pill tone="warn">disconnected</Pill>
@@ -119,10 +121,11 @@ interface ShownProps {
   readonly path: string
   readonly entry: VersionedEntry | null
   readonly current: Version | undefined
+  readonly reload: () => void
   readonly edit: () => void
 }
 
-function Shown({ session, path, entry, current, edit }: ShownProps) {
+function Shown({ session, path, entry, current, reload, edit }: ShownProps) {
   const permissions = usePermissions()
   const mayWrite = permissions.may('write', path)
   if (entry === null) {
@@ -154,10 +157,10 @@ function Shown({ session, path, entry, current, edit }: ShownProps) {
         {permissions.may('delete', path) && (
           <Ask
             title="Delete…"
-            question={`Delete ${visible(path)}?`}
+            question={`Delete ${visiblePath(path)}?`}
             yes="Delete"
             no="Keep"
-            act={() => remove(session, path, version)}
+            act={() => remove(session, path, version).finally(reload)}
           />
         )}
       </div>

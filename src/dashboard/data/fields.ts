@@ -3,6 +3,7 @@ import type { Count } from '../../features/dashboard/count.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import type { Schema } from './schema.ts'
+import type { VersionedEntry } from './watched.ts'
 
 /** The answer of `GET /?api=members`. */
 export interface EntryFields {
@@ -14,6 +15,15 @@ const UNDESCRIBED: EntryFields = { counts: [] }
 
 export function fieldsAt(session: Session, path: string): Promise<EntryFields> {
   return session.json<EntryFields>(`?api=members&path=${encodeURIComponent(path)}`)
+}
+
+/** Lists the counters that only additions have changed since an earlier version of their entry. */
+export function countersNotResetSince(
+  { created, updated }: VersionedEntry,
+  { counts }: EntryFields,
+) {
+  const timestamp = updated > created ? updated : created
+  return counts.filter(({ assigned }) => BigInt(assigned) <= timestamp).map(({ names }) => names)
 }
 
 /**

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { counted, countOf } from '../../features/status/format.ts'
-import { visible } from '../json.ts'
+import { visiblePath } from '../json.ts'
 import { hashOf } from '../route.ts'
 import type { Browsed } from './listing.ts'
 
@@ -17,7 +17,7 @@ export function Breadcrumbs({ group }: { group: string }) {
           href={hashOf({ tab: 'data', group: segments.slice(0, at).join('/') })}
           aria-current={at === segments.length ? 'location' : undefined}
         >
-          {visible(name)}
+          {visiblePath(name)}
         </a>
       ))}
     </nav>
@@ -36,12 +36,12 @@ export function Folders({ group, browsed }: { group: string; browsed: Browsed })
         <a
           key={name}
           href={hashOf({ tab: 'data', group: `${group}/${name}` })}
-          title={visible(name)}
+          title={visiblePath(name)}
         >
           <svg viewBox="0 0 16 16" aria-hidden="true">
             <path d="M1.5 3h4.5l1.5 2h7v8h-13z" />
           </svg>
-          <span>{visible(name)}</span> <span class="quiet">{countOf(count)}</span>
+          <span>{visiblePath(name)}</span> <span class="quiet">{countOf(count)}</span>
         </a>
       ))}
       {shown.length < folders.length ? (

@@ -2,13 +2,21 @@ import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { joinFields } from '../../core/json.ts'
 import { isChecksumField } from '../../core/migration.ts'
 import type { Count } from '../../features/dashboard/count.ts'
-import { elementsOf, fieldsOf, visible } from '../json.ts'
+import { elementsOf, fieldsOf, visible, visiblePath } from '../json.ts'
 import { focus } from '../parts.tsx'
 import type { Session } from '../session.ts'
 import { CountMarks } from './counts.tsx'
-import { ChoiceInput, FileInput, FlagInput, type InputProps, TypedInput } from './inputs.tsx'
+import {
+  ChoiceInput,
+  FileInput,
+  FlagInput,
+  type InputProps,
+  TypedInput,
+  useValidity,
+} from './inputs.tsx'
 import { fieldAt } from './merge.ts'
 import { type Kind, kindOf, namesIn, resolved, type Schema } from './schema.ts'
+import type { UnfinishedInputs } from './unfinished.ts'
 
 /** Objects and lists that lie deeper than this are edited as JSON, since a phone has no room for more. */
 const MAX_DEPTH = 3
@@ -39,6 +47,7 @@ interface FieldsProps extends Omit<InputProps, 'id'> {
     readonly root: Schema | undefined
     readonly counts: readonly Count[]
     readonly stored?: StoredEntry | undefined
+    readonly unfinished: UnfinishedInputs
   }
   /** The way to the value within the entry. */
   readonly names: readonly string[]
@@ -78,12 +87,15 @@ export function Fields({ isList = false, ...props }: FieldsProps & { isList?: bo
             remove={() => {
               setRemoved([...removed, name])
               setAdded(undefined)
+              shared.unfinished.remove(names, name, isList)
               set(name, undefined)
             }}
           />
         ))}
       <Adder
         taken={isList ? undefined : shown}
+        name={shared.unfinished.at(names)?.typed ?? ''}
+        setName={(name) => shared.unfinished.set(names, 'name', name || undefined)}
         likely={isList ? kindOf([...parts.values()].at(-1), schemaOf(next)) : 'text'}
         add={(typed, kind) => {
           const name = isList ? next : typed
@@ -115,6 +127,8 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
   const box = useRef<HTMLDivElement>(null)
   // The control stays the same while its value is typed.
   const [kind] = useState<Kind>(() => {
+    const typedAs = shared.unfinished.at(names)?.kind
+    if (typedAs !== undefined && typedAs !== 'name') return typedAs
     const found = addedAs === 'file' ? addedAs : kindOf(value, schema)
     return names.length > MAX_DEPTH && isGroup(found) ? 'json' : found
   })
@@ -127,7 +141,7 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
     props.changed(part)
     if (kind === 'number') shared.stored?.typed(names)
   }
-  const title = schema.title ?? (visible(names.at(-1)!) || '""')
+  const title = schema.title ?? (visiblePath(names.at(-1)!) || '""')
   return (
     <div class="field" ref={box} {...(isGroup(kind) && { role: 'group', 'aria-label': title })}>
       <div class="naming">
@@ -161,6 +175,7 @@ function isGroup(kind: Kind): boolean {
 }
 
 function Control({ id, kind, ...props }: FieldsProps & { id: string; kind: Kind }) {
+  const { names, shared } = props
   const input = { id, value: props.value, changed: props.changed }
   switch (kind) {
     case 'object':
@@ -171,38 +186,55 @@ function Control({ id, kind, ...props }: FieldsProps & { id: string; kind: Kind 
     case 'choice':
       return <ChoiceInput {...input} among={props.schema.enum!} />
     case 'file':
-      return <FileInput {...input} session={props.shared.session} />
+      return <FileInput {...input} session={shared.session} />
     case 'text':
     case 'number':
     case 'json':
-      return <TypedInput {...input} kind={kind} />
+      return (
+        <TypedInput
+          {...input}
+          kind={kind}
+          invalid={shared.unfinished.at(names)?.typed}
+          setInvalid={(typed) => shared.unfinished.set(names, kind, typed)}
+        />
+      )
   }
 }
 
 interface AdderProps {
   /** The names that the object has already; undefined in a list, whose items have none. */
   readonly taken: readonly string[] | undefined
+  /** The name that is typed so far. */
+  readonly name: string
+  readonly setName: (name: string) => void
   readonly likely: Kind
   readonly add: (name: string, kind: NewKind) => void
 }
 
 /** Asks for the name and the kind of a new field or item. */
-function Adder({ taken, likely, add }: AdderProps) {
-  const [asked, setAsked] = useState<{ name: string; kind: NewKind }>()
-  if (asked === undefined) {
-    const kind = likely in NEW ? (likely as NewKind) : 'text'
+function Adder({ taken, name, setName, likely, add }: AdderProps) {
+  const suggested = likely in NEW ? (likely as NewKind) : 'text'
+  const [kind, setKind] = useState(name === '' ? undefined : suggested)
+  const input = useRef<HTMLInputElement>(null)
+  // Below the name, the browser's message would cover the buttons that it speaks of.
+  const kinds = useValidity<HTMLSelectElement>(name === '' ? '' : 'Press Add or Cancel first.')
+  useLayoutEffect(() => void (name === '' && input.current?.focus()), [kind === undefined])
+  if (kind === undefined) {
     return (
-      <button type="button" class="plain link add" onClick={() => setAsked({ name: '', kind })}>
+      <button type="button" class="plain link add" onClick={() => setKind(suggested)}>
         {taken ? 'Add a field…' : 'Add an item…'}
       </button>
     )
   }
-  const { name, kind } = asked
   const isTaken = taken?.includes(name) === true
   const isReady = taken === undefined || (name !== '' && !isTaken)
+  const close = (): void => {
+    setKind(undefined)
+    setName('')
+  }
   const finish = (): void => {
     if (!isReady) return
-    setAsked(undefined)
+    close()
     add(name, kind)
   }
   return (
@@ -215,24 +247,24 @@ function Adder({ taken, likely, add }: AdderProps) {
         event.preventDefault()
         event.stopPropagation()
         if (isEnter) finish()
-        else setAsked(undefined)
+        else close()
       }}
     >
       {taken && (
         <input
-          ref={focus}
+          ref={input}
           aria-label="Name of the new field"
           placeholder="Name"
           autocapitalize="off"
           value={name}
-          onInput={({ currentTarget }) => setAsked({ name: currentTarget.value, kind })}
+          onInput={({ currentTarget }) => setName(currentTarget.value)}
         />
       )}
       <select
-        ref={taken ? null : focus}
+        ref={taken ? kinds : focus}
         aria-label="Kind"
         value={kind}
-        onChange={({ currentTarget }) => setAsked({ name, kind: currentTarget.value as NewKind })}
+        onChange={({ currentTarget }) => setKind(currentTarget.value as NewKind)}
       >
         {Object.entries(NEW).map(([value, [title]]) => (
           <option key={value} value={value}>
@@ -243,10 +275,11 @@ function Adder({ taken, likely, add }: AdderProps) {
       <button type="button" disabled={!isReady} onClick={finish}>
         Add
       </button>
-      <button type="button" onClick={() => setAsked(undefined)}>
+      <button type="button" onClick={close}>
         Cancel
       </button>
       {isTaken && <p class="fault">That field exists already.</p>}
+      {name !== '' && !isTaken && <p class="quiet hint">This field is not added yet.</p>}
     </div>
   )
 }

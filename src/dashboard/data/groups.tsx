@@ -1,10 +1,10 @@
 import { countOf } from '../../features/status/format.ts'
 import { useFleet } from '../fleet-view.ts'
-import { visible } from '../json.ts'
+import { visiblePath } from '../json.ts'
 import { hashOf, type Route } from '../route.ts'
 import { usePermissions } from '../permissions.ts'
 import type { Browsed } from './listing.ts'
-import { NEW_ENTRY, useDrafts } from './drafts.ts'
+import { NEW_ENTRY, useDraftPaths } from './drafts.ts'
 
 export interface GroupsProps {
   readonly browsed: Browsed | undefined
@@ -56,7 +56,7 @@ function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>
 }
 
 function Unsaved({ place, compose }: Pick<GroupsProps, 'place' | 'compose'>) {
-  const drafts = useDrafts()
+  const drafts = useDraftPaths()
   if (drafts.length === 0) return null
   return (
     <>
@@ -96,7 +96,7 @@ function Group(props: NavLinkProps) {
 function NavLink({ title, count, place, isHere }: NavLinkProps) {
   return (
     <a href={hashOf({ tab: 'data', ...place })} aria-current={isHere ? 'true' : undefined}>
-      <span>{visible(title)}</span>
+      <span>{visiblePath(title)}</span>
       {count !== undefined && <span class="quiet">{countOf(count)}</span>}
     </a>
   )

@@ -20,7 +20,7 @@ export interface InputProps {
 }
 
 /** Returns the `ref` of a control that keeps its form from being saved while there is a fault. */
-function useValidity<T extends HTMLInputElement | HTMLTextAreaElement>(fault: string) {
+export function useValidity<T extends Pick<HTMLInputElement, 'setCustomValidity'>>(fault: string) {
   const control = useRef<T>(null)
   useLayoutEffect(() => control.current?.setCustomValidity(fault), [fault])
   return control
@@ -39,24 +39,28 @@ const READERS = {
   },
 }
 
+interface TypedInputProps extends InputProps {
+  readonly kind: keyof typeof READERS
+  /** The typed text while it is no valid value. */
+  readonly invalid: string | undefined
+  readonly setInvalid: (typed: string | undefined) => void
+}
+
 /** An input for a text, a number or JSON. A number keeps the exact digits that were typed. */
-export function TypedInput({
-  id,
-  value,
-  changed,
-  kind,
-}: InputProps & { kind: keyof typeof READERS }) {
+export function TypedInput({ id, value, changed, kind, invalid, setInvalid }: TypedInputProps) {
   const [first] = useState(value)
   // A field that began without a value has none again when its input is cleared.
   const wasBlank = first === undefined || first === 'null'
   const [initial] = useState(() =>
     wasBlank ? '' : kind === 'text' ? (JSON.parse(first) as string) : first,
   )
-  const [{ typed, fault }, setTyped] = useState({ typed: initial, fault: '' })
+  const [typed, setTyped] = useState(invalid ?? initial)
+  const fault = invalid === undefined ? '' : READERS[kind](invalid).fault
   const control = useValidity<HTMLInputElement & HTMLTextAreaElement>(fault)
   const type = (typed: string): void => {
     const { json, fault } = typed === initial ? { json: first, fault: '' } : READERS[kind](typed)
-    setTyped({ typed, fault })
+    setTyped(typed)
+    setInvalid(fault === '' ? undefined : typed)
     if (fault === '') changed(json)
   }
   const props = {

@@ -1,6 +1,6 @@
 import { compact } from '../json.ts'
-import { encodePath, RequestError, type Session } from '../session.ts'
-import { fieldsAt } from './fields.ts'
+import { encodePath, entryChanged, RequestError, type Session } from '../session.ts'
+import { countersNotResetSince, fieldsAt } from './fields.ts'
 import {
   compare,
   jsonPatchOf,
@@ -30,39 +30,52 @@ export async function saveChanges(
   const [before, after, { version }] = [compact(over.data), compact(text), over]
   const merging = mergePatchOf(before, after)
   const body = merging ?? jsonPatchOf(before, after)
-  if (body === undefined) return write(session, path, text, version)
+  if (body === undefined) return write(session, path, text, { version })
   return patch(session, path, { type: merging ? MERGE_PATCH : JSON_PATCH, body, version })
+}
+
+interface Edit {
+  readonly text: string
+  /** The counters to set even if they have that value already. */
+  readonly stocktakes: readonly (readonly string[])[]
+  /** The latest version whose values the user has knowingly replaced. */
+  readonly seen: VersionedEntry | null
 }
 
 /**
  * Saves an edit as {@link saveChanges} does, but also if additions to counters arrive meanwhile.
- * @param edit.stocktakes the counters to set even if they have that value already
  * @throws RequestError
  */
 export async function saveEdit(
   session: Session,
   path: string,
-  { text, stocktakes }: { text: string; stocktakes: readonly (readonly string[])[] },
+  { text, stocktakes, seen }: Edit,
   over: VersionedEntry | null,
 ): Promise<unknown> {
+  // The editor learns of a new version before it learns whether that has reset a counter.
+  if (stocktakes.length > 0 && seen && over && seen.version !== over.version) {
+    await assertOnlyAdditions(session, path, seen, over)
+  }
   const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
   const isInBoth = (names: readonly string[]) => fieldAt(after, names) && fieldAt(stored, names)
   const before = without(stored, stocktakes.filter(isInBoth))
   try {
     return await saveChanges(session, path, text, over && { ...over, data: before })
   } catch (error) {
-    if (!isOvertaken(error)) throw error
+    if (over === null || !isOvertaken(error)) throw error
   }
-  const counts = await countsChanged(session, path, stored)
+  const entry = await entryAt(session, path)
+  if (entry === null) throw entryChanged()
+  const counts = await assertOnlyAdditions(session, path, over, entry)
   // The next addition would fail a version check again. So test only the edited fields, and no counter.
-  const set = counts?.filter(
+  const set = counts.filter(
     (names) => isInBoth(names) && fieldAt(stored, names) !== fieldAt(after, names),
   )
-  const body = set && jsonPatchOf(without(before, set), after, true)
-  if (body === undefined) throw overtaken()
+  const body = jsonPatchOf(without(before, set), after, true)
+  if (body === undefined) throw entryChanged()
   const asked = { method: 'PATCH', headers: { 'content-type': JSON_PATCH }, body }
   return session.request(encodePath(path), asked).catch((error: unknown) => {
-    throw isOvertaken(error) ? overtaken() : error
+    throw isOvertaken(error) ? entryChanged() : error
   })
 }
 
@@ -71,25 +84,25 @@ function without(data: string, fields: readonly (readonly string[])[]): string {
   return fields.reduce((rest, names) => withField(rest, names, undefined), data)
 }
 
-/** Lists the counters of an entry if nothing else differs from `data`; else returns undefined. */
-async function countsChanged(session: Session, path: string, data: string) {
-  const entry = await entryAt(session, path)
-  if (entry === null) return undefined
-  const counts = (await fieldsAt(session, path)).counts.map(({ names }) => names)
-  const { before } = withCurrentCounts({ before: data, theirs: entry.data, mine: data }, counts)
-  return compare(before, entry.data, before).differences.length === 0 ? counts : undefined
+/**
+ * Checks that two versions of an entry differ only by additions, and returns the counters that were not reset.
+ * @throws RequestError
+ */
+async function assertOnlyAdditions(
+  session: Session,
+  path: string,
+  earlier: VersionedEntry,
+  later: VersionedEntry,
+) {
+  const counts = countersNotResetSince(earlier, await fieldsAt(session, path))
+  const texts = { before: earlier.data, theirs: later.data, mine: earlier.data }
+  const { before } = withCurrentCounts(texts, counts)
+  if (compare(before, later.data, before).differences.length > 0) throw entryChanged()
+  return counts
 }
 
 function isOvertaken(error: unknown): boolean {
   return error instanceof RequestError && /PRECONDITION_FAILED|PATCH_TEST_FAILED/.test(error.code)
-}
-
-function overtaken(): RequestError {
-  return new RequestError(
-    'NOT_SAVED',
-    0,
-    'Somebody has just changed this entry. Look at their change, then save again.',
-  )
 }
 
 /**
@@ -107,7 +120,7 @@ export function patch(
 
 /**
  * Writes compact JSON to a path. For a glob such as `users/*`, the node creates a new path.
- * @param version the version that the path must still have; undefined if it must be empty
+ * @param options.version the version that the path must still have; undefined if it must be empty
  * @returns the last segment of the entry's path
  * @throws RequestError
  */
@@ -115,11 +128,13 @@ export async function write(
   session: Session,
   path: string,
   text: string,
-  version?: string,
+  { version, idempotencyKey }: { version?: string | undefined; idempotencyKey?: string } = {},
 ): Promise<string> {
+  const headers = new Headers({ 'content-type': 'application/json', ...conditionOn(version) })
+  if (idempotencyKey !== undefined) headers.set('idempotency-key', idempotencyKey)
   const response = await session.request(encodePath(path), {
     method: 'POST',
-    headers: { 'content-type': 'application/json', ...conditionOn(version) },
+    headers,
     body: compact(text),
   })
   return ((await response.json()) as { index: string }).index

@@ -5,6 +5,7 @@ import { JsonArea, type JsonAreaProps } from './area.tsx'
 import { Fields, type StoredEntry } from './form.tsx'
 import type { EntryFields } from './fields.ts'
 import { resolved } from './schema.ts'
+import type { UnfinishedInputs } from './unfinished.ts'
 
 /** Limits on a value that gets a form, which is drawn again at each key press. */
 const MAX_CHARACTERS = 200_000
@@ -14,11 +15,13 @@ interface ValueTabsProps extends JsonAreaProps {
   readonly session: Session
   readonly members: EntryFields | undefined
   readonly stored?: StoredEntry | undefined
+  readonly unfinished: UnfinishedInputs
   readonly takesFocus?: boolean
 }
 
 /** Edits a value in a form or as JSON. Both work on its text, so that no number is rounded on the way. */
-export function ValueTabs({ session, members, stored, takesFocus, ...json }: ValueTabsProps) {
+export function ValueTabs(props: ValueTabsProps) {
+  const { session, members, stored, unfinished, takesFocus, ...json } = props
   const { text, fault, changed } = json
   const obstacle = fault ? 'Fix the JSON first.' : obstacleIn(text)
   const [isForm, setIsForm] = useState(obstacle === undefined)
@@ -49,7 +52,7 @@ export function ValueTabs({ session, members, stored, takesFocus, ...json }: Val
       {isForm ? (
         <Fields
           key={JSON.stringify(root)}
-          shared={{ session, root, counts, stored }}
+          shared={{ session, root, counts, stored, unfinished }}
           names={[]}
           schema={resolved(root, root)}
           value={compact(text)}

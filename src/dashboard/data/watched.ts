@@ -1,6 +1,15 @@
 import { useEffect, useState } from 'preact/hooks'
 import { type ExactEntry, exactEntry } from '../json.ts'
-import { encodePath, bodyOf, RequestError, requestErrorOf, type Session } from '../session.ts'
+import { RETRY_MS } from '../poll.ts'
+import {
+  encodePath,
+  bodyOf,
+  isDenied,
+  isTransient,
+  RequestError,
+  requestErrorOf,
+  type Session,
+} from '../session.ts'
 
 /** An entry with its version id, taken from the response's ETag. */
 export interface VersionedEntry extends ExactEntry {
@@ -8,7 +17,7 @@ export interface VersionedEntry extends ExactEntry {
 }
 
 export interface WatchedEntry {
-  /** The entry; undefined until it is loaded, and null if the path is empty. */
+  /** The entry; undefined until it is loaded or once it is forbidden, and null if the path is empty. */
   readonly entry: VersionedEntry | null | undefined
   /** True while changes arrive over the socket. */
   readonly live: boolean
@@ -51,6 +60,7 @@ class Follower {
   readonly #update: (changes: Partial<WatchedEntry>) => void
   readonly #close: () => void
   #known: VersionedEntry | null | undefined
+  #retry: ReturnType<typeof setTimeout> | undefined
   #reading = false
   #isStale = false
   #closed = false
@@ -75,7 +85,8 @@ class Follower {
       },
       (error) => {
         clearTimeout(fallback)
-        this.#update({ error: requestErrorOf(error), live: false })
+        this.#update({ live: false })
+        this.#failed(requestErrorOf(error))
       },
     )
     this.#close = () => {
@@ -87,17 +98,26 @@ class Follower {
 
   /** Fetches the watched entry. If a fetch is already running, schedules one more to follow it. */
   read(): void {
+    clearTimeout(this.#retry)
     this.#isStale = true
     if (!this.#reading) void this.#readWhileStale()
   }
 
   close(): void {
     this.#closed = true
+    clearTimeout(this.#retry)
     this.#close()
   }
 
+  #failed(error: RequestError): void {
+    this.#update(isDenied(error) ? { entry: undefined, error } : { error })
+    clearTimeout(this.#retry)
+    if (isTransient(error)) this.#retry = setTimeout(() => this.read(), RETRY_MS)
+  }
+
   #missing(): void {
-    this.#isStale = false
+    // A read that is under way may still bring the deleted entry.
+    this.#isStale = this.#reading
     this.#known = null
     this.#update({ entry: null, error: undefined })
   }
@@ -110,7 +130,7 @@ class Follower {
         this.#known = await entryAt(this.#session, this.#path, this.#known)
         this.#update({ entry: this.#known, error: undefined })
       } catch (error) {
-        this.#update({ error: requestErrorOf(error) })
+        this.#failed(requestErrorOf(error))
       }
     }
     this.#reading = false

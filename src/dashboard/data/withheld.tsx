@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { countOf } from '../../features/status/format.ts'
 import { Ask } from '../ask.tsx'
-import { cut, elementsOf, fieldsOf, visible } from '../json.ts'
+import { cut, elementsOf, fieldsOf, visiblePath } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
 import { hashOf } from '../route.ts'
@@ -118,7 +118,7 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
   return (
     <li>
       <p>
-        <code>{visible(path)}</code>{' '}
+        <code>{visiblePath(path)}</code>{' '}
         <span class="quiet">
           written {dayAndTime(Number(written / 1_000_000n))}, brought by {peer}
         </span>

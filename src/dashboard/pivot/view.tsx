@@ -1,4 +1,4 @@
-import { visible } from '../json.ts'
+import { visiblePath } from '../json.ts'
 import { Panel, Pill, Table } from '../parts.tsx'
 import type { KeyLag, ViewProps } from '../status.ts'
 import { Lags } from '../sync.tsx'
@@ -115,7 +115,7 @@ function LeaderRow({ leader: shown }: { leader: PivotLeader }) {
         {undeliverable}
         {named.map(({ path, reason }) => (
           <div key={path}>
-            <code>{visible(path)}</code> <span class="quiet">{reason}</span>
+            <code>{visiblePath(path)}</code> <span class="quiet">{reason}</span>
           </div>
         ))}
       </td>

@@ -9,7 +9,7 @@ import { Problem, send, useAction } from './action.tsx'
 /** The page at `/_skerry/password`. The fragment of its URL is the code of an invitation, if there is one. */
 export function PasswordPage() {
   const code = useRoute().tab
-  const session = useMemo(() => new Session(undefined, () => undefined), [])
+  const session = useMemo(() => new Session(undefined), [])
   useEffect(() => void (document.title = 'Set your password'), [])
   return (
     <main class="password-page">

@@ -4,6 +4,7 @@ import {
   dotted,
   doubtfulCounts,
   FieldTree,
+  lastAssignment,
   namesOf,
   versionIn,
 } from '../../../../core/merge/merge.ts'
@@ -37,11 +38,13 @@ export async function fieldsPage(
 export function countsIn(entry: Entry, inspector: Inspector): Count[] {
   if (entry.members === undefined || entry.data === null) return []
   if (inspector.isFiltered(entry.path)) return []
-  const keys = counterKeys(versionIn(entry))
+  const version = versionIn(entry)
+  const keys = counterKeys(version)
   if (keys.length === 0) return []
   const [values, doubtful] = [new FieldTree(entry.data), new Set(doubtfulCounts(entry))]
   return keys.map((key) => ({
     names: namesOf(key),
+    assigned: String(lastAssignment(version, key).stamp),
     isBelowZero: Number(values.get(key)) < 0,
     isInDoubt: doubtful.has(dotted(key)),
   }))
