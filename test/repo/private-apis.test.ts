@@ -109,6 +109,7 @@ const PATCHES = [
 const NOT_PATCHES = [
   ...['route.handler', 'work.inHalves', 'state.paths', 'state.deletes', 'fields.whole'],
   ...['tables.outbox.delete', 'tables.outbox.put', 'this.#store.relay.handler'],
+  'storages.beforeTransaction',
 ]
 
 const shipped = sources().filter((path) => path.startsWith('src/'))
