@@ -49,6 +49,8 @@ interface Trial extends Taking {
   hasCount?: true
   /** Whether it had the count when it ran the call; undefined if that is unknown. */
   hadCount?: boolean
+  /** True if the device has reported that a clock was set since the call. */
+  hasClockStep?: true
 }
 
 /** Takes from each can once, and counts it once at any node. Checks which of the additions that count covers. */
@@ -81,6 +83,11 @@ export class Cans {
     const gapMs = random.within([1500, 4000])
     world.at(trial.isCountLater ? gapMs : 0, '', () => count(trial, node))
     tab.process.at(trial.isCountLater ? 0 : gapMs, '', () => void takeFrom(trial, tab))
+  }
+
+  /** @param args the arguments of the call, as JSON text */
+  noteClockStep(args: string): void {
+    this.#trials.get((JSON.parse(args) as Taking).can)!.hasClockStep = true
   }
 
   /** Takes the entries of a commit at the node of the devices. */
@@ -119,6 +126,8 @@ function faultIn(
   if (listed && !(isCovered && listed.partly)) return 'a call is listed wrongly'
   if (hadCount && isCovered && !listed) return 'a covered call is not listed'
   if (isGuarded || !isDirect) return hadCount && isCovered ? 'a count covers a call' : undefined
+  // The node drops no amount by a time that is in doubt.
+  if (trial.hasClockStep && !isCovered) return undefined
   // Under a wrong clock, a plain addition may be misjudged too.
   const isRight = isCovered === isCountLater || byCall === byAdd
   return isRight ? undefined : 'a call fares worse than a plain addition'

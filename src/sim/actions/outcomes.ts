@@ -65,7 +65,9 @@ function isJustified(operation: Operation, error: Refusal, model: Model): boolea
       isFinal &&
       [...bases, ...heldBases].some((base) => base.isRefused && sharesRefusal(operation, base))
     )
-  if (name === 'edit') return code === 'SKERRY_NOT_FOUND' && !model.bookings.has(args.id)
+  // The user's retry of a held call may have made the booking since the edit was last tried.
+  const wasMissing = !model.bookings.has(args.id) || heldBases.some((base) => base.name === 'book')
+  if (name === 'edit') return code === 'SKERRY_NOT_FOUND' && wasMissing
   if (isHopeless(operation)) return code === 'SKERRY_ACTION_FAILED'
   return isFinal && reasons.has(message)
 }

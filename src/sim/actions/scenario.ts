@@ -89,7 +89,8 @@ class Rental {
     shop.onSent = (user, text) => {
       if (text.includes(SECRET)) world.fail('gain', `${user} is sent ${text}`)
     }
-    shop.onDelivery = (user, path, data) => {
+    shop.onDelivery = (user, path, data, step) => {
+      if (step && path.startsWith('take/')) this.#cans.noteClockStep(data)
       if (this.#unlucky.delete(user)) this.#cut(this.#clerks[USERS.indexOf(user)]!, 10)
       // A call may be refused without any commit since it was made.
       this.#order.noteReasons()
