@@ -229,6 +229,20 @@ test('only the same caller can repeat a call', async () => {
   expect([run.mock.calls.length, await dataAt('seats/a')]).toEqual([1, { by: 'bob' }])
 })
 
+test("a call at the path of another's stays refused when it comes again with a corrected time", async () => {
+  const { state, store } = await cinema()
+  const stamp = store.time() - 1000n
+  const bob = { ...ada, name: 'bob' }
+  await state.perform({ op: 'set', path: 'book/a', data: '{"seat":"a"}', by: bob })
+  for (const setBack of [0n, 500n]) {
+    const times = `"stamp":${stamp - setBack}${setBack ? `,"setBack":${setBack}` : ''}`
+    const json = `[{"kind":"set","path":"book/a","data":{"seat":"a"},${times},"outbox":"${CLIENT}","after":0}]`
+    expect(await state.deliver(CLIENT, readDelivery(json, ada))).toMatchObject([
+      code('CALL_INVALID'),
+    ])
+  }
+})
+
 test('a delivered call counts once, also from two tabs at once, and after its entry has gone', async () => {
   const { store, state, values, run, call, deliver, dataAt } = await cinema()
   const item = call('a')

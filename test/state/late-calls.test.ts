@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import type { Reads } from '../../src/core/reads.ts'
 import type { ValueWrite } from '../../src/state/values.ts'
@@ -120,6 +120,29 @@ test('the addition counts on top of a count if a clock has been corrected since 
   await values.patch('van', { left: 28 })
   expect(await deliverLate(undefined, ',"stepMs":120000')).toEqual(RAN)
   expect(await van()).toMatchObject({ left: 26 })
+})
+
+test('a covered addition is reported to each of two deliveries at once', async () => {
+  const { values, state, store, calledAt, callOf } = await firm()
+  await values.patch('van', { left: 28 })
+  const json = `[{${callOf(ADA, { writes: [TAKE] })},"outbox":"${ADA}","after":0,"stamp":${calledAt}}]`
+  const deliver = () => state.deliver(ADA, readDelivery(json), { caller: '', ended: new Set() })
+  // The second finds the call new, and then its entry.
+  const newest = store.newest.bind(store)
+  let first: Promise<unknown> | undefined
+  vi.spyOn(store, 'newest').mockImplementationOnce(async (path) => {
+    await (first = deliver())
+    return newest(path)
+  })
+  expect([await deliver(), await first]).toEqual([['partly-known'], ['partly']])
+})
+
+test("a device's next write goes above its call, though the node has given the effects that very time", async () => {
+  const { store, deliver, callOf, van } = await firm()
+  await deliver(ADA, store.time() + 500n * NS_PER_MS, callOf(ADA, { writes: [COUNT] }))
+  const { updated } = (await store.read('van'))!
+  await deliver(ADA, updated, '"kind":"patch","path":"van","data":{"left":5}')
+  expect(await van()).toMatchObject({ left: 5 })
 })
 
 test('a count covers only its own field, also under a filter that assigns another', async () => {

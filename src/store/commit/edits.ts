@@ -188,7 +188,10 @@ function causalTimestamp(
     if (own.length === unseen.length && own.every(({ stamp }) => stamp < chosen)) return chosen
   }
   // A client delivers in order, so a write of its own is dated later only because this node has moved it.
-  const later = stored.from === '' ? writesAfter(hand.stamp) : []
+  // A node whose clock is behind dates the effects of a call just after it, which may be the time of the next write.
+  const isAbove = ({ stamp, author }: Timestamped) =>
+    stamp > hand.stamp || isOfEarlierCall(author.origin, hand)
+  const later = stored.from === '' ? writesAfter(hand.stamp - 1n).filter(isAbove) : []
   // A write under the first id of its outbox also follows the retries that came before it, which have other ids.
   const isOfClient = (origin: string) =>
     origin === hand.origin ||
