@@ -1,6 +1,6 @@
 import { type Action, runAction } from '../../client/action.ts'
 import type { OverruledWrite } from '../../client/writes.ts'
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { ValueState } from '../../state/values.ts'
 import type { Disk } from '../disk.ts'
 import type { Node } from '../node.ts'
@@ -51,6 +51,8 @@ interface Trial extends Taking {
   hadCount?: boolean
   /** True if the device has reported that a clock was set since the call. */
   hasClockStep?: true
+  /** True if the can was dated after the node's time when the call ran. */
+  isCountAhead?: true
 }
 
 /** Takes from each can once, and counts it once at any node. Checks which of the additions that count covers. */
@@ -91,7 +93,7 @@ export class Cans {
   }
 
   /** Takes the entries of a commit at the node of the devices. */
-  committed(entries: readonly Entry[]): void {
+  committed(entries: readonly Entry[], now: bigint): void {
     const counted = entries.flatMap(({ path, data }) => {
       const trial = this.#trials.get(path)
       return trial && isCounted(JSON.parse(data!) as Can) ? trial : []
@@ -100,6 +102,8 @@ export class Cans {
       const trial = path.startsWith('take/') && this.#trials.get((JSON.parse(data!) as Taking).can)
       if (trial && (trial.hasCount || !counted.includes(trial)))
         trial.hadCount ??= trial.hasCount === true
+      if (trial && entries.some((each) => each.path === trial.can && timestampOf(each) > now))
+        trial.isCountAhead = true
     }
     for (const trial of counted) trial.hasCount = true
   }
@@ -124,10 +128,11 @@ function faultIn(
   const isCovered = byCall === COUNTED
   if (!isCovered && byCall !== COUNTED - 1) return 'a call does not count once'
   if (listed && !(isCovered && listed.partly)) return 'a call is listed wrongly'
-  if (hadCount && isCovered && !listed) return 'a covered call is not listed'
+  // As for any write, a node can't repeat the report of a loss under a corrected timestamp.
+  if (hadCount && isCovered && !listed && !trial.hasClockStep) return 'a covered call is not listed'
   if (isGuarded || !isDirect) return hadCount && isCovered ? 'a count covers a call' : undefined
   // The node drops no amount by a time that is in doubt.
-  if (trial.hasClockStep && !isCovered) return undefined
+  if ((trial.hasClockStep || trial.isCountAhead) && !isCovered) return undefined
   // Under a wrong clock, a plain addition may be misjudged too.
   const isRight = isCovered === isCountLater || byCall === byAdd
   return isRight ? undefined : 'a call fares worse than a plain addition'

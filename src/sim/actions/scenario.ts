@@ -89,8 +89,8 @@ class Rental {
     shop.onSent = (user, text) => {
       if (text.includes(SECRET)) world.fail('gain', `${user} is sent ${text}`)
     }
-    shop.onDelivery = (user, path, data, step) => {
-      if (step && path.startsWith('take/')) this.#cans.noteClockStep(data)
+    shop.onDelivery = (user, path, data, { step, setBack }) => {
+      if ((step || setBack) && path.startsWith('take/')) this.#cans.noteClockStep(data)
       if (this.#unlucky.delete(user)) this.#cut(this.#clerks[USERS.indexOf(user)]!, 10)
       // A call may be refused without any commit since it was made.
       this.#order.noteReasons()
@@ -147,7 +147,10 @@ class Rental {
     store.watch(({ changes }) => {
       if (!this.#isStocked) return
       this.#order.committed(changes.map(({ entry }) => entry.path))
-      this.#cans.committed(changes.map(({ entry }) => entry))
+      this.#cans.committed(
+        changes.map(({ entry }) => entry),
+        store.time(),
+      )
     })
     const actions = Object.entries(actionsOf(release))
       .filter(([name]) => name !== release.missing)

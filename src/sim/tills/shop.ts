@@ -46,7 +46,8 @@ export class Shop<N extends ShopNode = Node> {
   /** A path prefix to which no till may write. Simulates misconfigured permissions. */
   forbidden: string | undefined
   /** Called with each write that a user sends, before the node decides on it. */
-  onDelivery: (user: string, path: string, data: string, step?: bigint) => void = () => undefined
+  onDelivery: (user: string, path: string, data: string, write: ClientWrite) => void = () =>
+    undefined
   /** Called with each message to a user. */
   onSent: (user: string, text: string) => void = () => undefined
   readonly conditional: Conditional | undefined
@@ -231,7 +232,7 @@ export class ShopSession {
         : shop.mayWrite(name, path))
     const by = { name, authenticated: true, may, conditions }
     const items = readDelivery(json, by, stops)
-    for (const { path, data, step } of items.flat()) shop.onDelivery(name, path, data, step)
+    for (const write of items.flat()) shop.onDelivery(name, write.path, write.data, write)
     const refusals = items.map((item) =>
       [item].flat().every(({ path }) => shop.mayWrite(name, path))
         ? undefined
