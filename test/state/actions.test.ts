@@ -10,6 +10,7 @@ import {
   resultsJson,
 } from '../../src/state/writes/client-write.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
+import { meanwhile } from '../support/meanwhile.ts'
 import { code, outcomeOf, scene, type SceneOptions } from './scene.ts'
 
 const CLIENT = 'c'.repeat(32)
@@ -241,6 +242,20 @@ test("a call at the path of another's stays refused when it comes again with a c
       code('CALL_INVALID'),
     ])
   }
+})
+
+test("a delivered call is refused if another's takes its path while it runs", async () => {
+  const { state, run, queued } = await cinema()
+  const bob = { ...ada, name: 'bob' }
+  run.mockImplementationOnce(async () => {
+    await meanwhile(() =>
+      state.perform({ op: 'set', path: 'book/a', data: '{"seat":"a"}', by: bob }),
+    )
+    return []
+  })
+  const items = [queued('set', 'book/a', { seat: 'a' })]
+  const results = await state.deliver(CLIENT, items, { caller: 'ada', ended: new Set() })
+  expect(results).toMatchObject([code('CALL_INVALID')])
 })
 
 test('a delivered call counts once, also from two tabs at once, and after its entry has gone', async () => {
