@@ -110,8 +110,8 @@ function keyOfMost<Key>(sums: ReadonlyMap<Key, number>, counts: (key: Key) => bo
   return found
 }
 
-/** Estimates the memory of a view without its contents. The router keeps a map and a set for each value of a condition. */
+/** Estimates the memory of a view without its contents. The router keeps a set for each value of a condition. */
 export function bytesOf({ name, query }: View): number {
   const values = (query?.allClauses ?? []).reduce((sum, { operands }) => sum + operands.length, 0)
-  return 2000 + 4 * name.length + 500 * values
+  return 2000 + 4 * name.length + 300 * values
 }

@@ -18,10 +18,38 @@ import type { View } from './view.ts'
  */
 const MAX_KINDS = 64
 
-/** The views that look for one value. */
-interface Bucket<Owner> {
-  size: number
-  readonly byOwner: Map<Owner, Set<View>>
+/** The views that look for one value, by owner. Most values have one owner, and a map for each would double the memory. */
+class Bucket<Owner> {
+  size = 0
+  readonly #firstOwner: Owner
+  readonly #firstViews = new Set<View>()
+  #others: Map<Owner, Set<View>> | undefined
+
+  constructor(firstOwner: Owner) {
+    this.#firstOwner = firstOwner
+  }
+
+  add(owner: Owner, view: View): void {
+    let views = this.#find(owner)
+    if (views === undefined) (this.#others ??= new Map()).set(owner, (views = new Set()))
+    if (!views.has(view)) this.size++
+    views.add(view)
+  }
+
+  delete(owner: Owner, view: View): void {
+    const views = this.#find(owner)
+    if (views?.delete(view)) this.size--
+    if (views?.size === 0) this.#others?.delete(owner)
+  }
+
+  visit(visitor: (owner: Owner, views: ReadonlySet<View>) => void): void {
+    if (this.#firstViews.size > 0) visitor(this.#firstOwner, this.#firstViews)
+    for (const [owner, views] of this.#others ?? []) visitor(owner, views)
+  }
+
+  #find(owner: Owner): Set<View> | undefined {
+    return owner === this.#firstOwner ? this.#firstViews : this.#others?.get(owner)
+  }
 }
 
 /**
@@ -62,10 +90,8 @@ export class Router<Owner = void> {
       this.#tables.set(name, table)
       this.#patterns.add(table)
       for (const key of clause?.operands ?? [undefined]) {
-        const bucket = table.buckets.get(key) ?? { size: 0, byOwner: new Map<Owner, Set<View>>() }
-        const views = bucket.byOwner.get(owner) ?? new Set<View>()
-        if (!views.has(view)) bucket.size++
-        bucket.byOwner.set(owner, views.add(view))
+        const bucket = table.buckets.get(key) ?? new Bucket(owner)
+        bucket.add(owner, view)
         table.buckets.set(key, bucket)
       }
     }
@@ -89,11 +115,8 @@ export class Router<Owner = void> {
       if (table === undefined) continue
       const { buckets } = table
       for (const key of clause?.operands ?? [undefined]) {
-        const bucket = buckets.get(key)
-        const views = bucket?.byOwner.get(route.owner)
-        if (!bucket || !views?.delete(view)) continue
-        if (views.size === 0) bucket.byOwner.delete(route.owner)
-        if (--bucket.size === 0) buckets.delete(key)
+        buckets.get(key)?.delete(route.owner, view)
+        if (buckets.get(key)?.size === 0) buckets.delete(key)
       }
       if (buckets.size > 0) continue
       this.#tables.delete(name)
@@ -124,8 +147,7 @@ export class Router<Owner = void> {
     visitor: (owner: Owner, views: ReadonlySet<View>) => void,
   ): Generator<void, void> {
     for (const { clause, buckets } of this.#patterns.matching(entry.path)) {
-      for (const key of new Set(keysFor(clause, fields)))
-        for (const [owner, views] of buckets.get(key)?.byOwner ?? []) visitor(owner, views)
+      for (const key of new Set(keysFor(clause, fields))) buckets.get(key)?.visit(visitor)
       yield
     }
   }
