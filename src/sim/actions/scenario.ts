@@ -63,6 +63,7 @@ class Rental {
   #release = FIRST
   #env: Env | undefined
   #isStocked = false
+  #isMisdated = false
   /** The users who lose the answer to their next delivery. */
   readonly #unlucky = new Set<string>()
 
@@ -239,13 +240,18 @@ class Rental {
     for (const { network } of till.tabs) network.cut(outageMs)
   }
 
-  /** Gives a node a wrong clock for a while. */
+  /** Gives a node a wrong clock for a while. One at a time, since two that err alike confirm each other. */
   #misdate({ name, plan: { clock } }: Node): void {
     const world = this.#world
+    if (this.#isMisdated) return
+    this.#isMisdated = true
     const byMs = world.random.pick([-600_000, -3000, 3000, 600_000])
     world.note(`the clock of ${name} steps by ${byMs} ms`)
     clock.step(byMs)
-    world.at(world.random.within([500, 10_000]), '', () => clock.step(-byMs))
+    world.at(world.random.within([500, 10_000]), '', () => {
+      clock.step(-byMs)
+      this.#isMisdated = false
+    })
   }
 
   /** Checks that calls of an action that hangs on the node don't hold up the call after them for long. */
