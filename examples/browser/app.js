@@ -18,14 +18,20 @@ function row({ path, data }) {
   // `patch` and `add` merge with concurrent changes, which `set` would overwrite.
   bought.onchange = () => client.patch(path, { bought: bought.checked }).catch(showError)
   more.onclick = () => client.add(path, { quantity: 1 }).catch(showError)
-  remove.onclick = () => client.delete(path).catch(showError)
+  // Without a question, a double tap would also remove the next item, which moves under the finger.
+  remove.onclick = () => confirm(`Remove ${data.name}?`) && client.delete(path).catch(showError)
   return item
 }
 
 form.onsubmit = (event) => {
   event.preventDefault()
-  const item = { name: input.value, quantity: 1, bought: false }
-  client.push('items/*', item).then(() => form.reset(), showError)
+  const item = { name: input.value.trim(), quantity: 1, bought: false }
+  // Emptied at once, since the user may tap again or type on before the write is stored.
+  form.reset()
+  client.push('items/*', item).catch((error) => {
+    input.value ||= item.name
+    showError(error)
+  })
 }
 
 client.watch('items/*', (items) => list.replaceChildren(...items.map(row)), showError)

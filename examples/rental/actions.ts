@@ -1,6 +1,6 @@
 // The rules of the business. A device runs them to show their result at once, and the node decides.
 import { type ActionCall, type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
-import { Call, type Paths, Request } from './schema.ts'
+import { Call, CustomerChange, ItemChange, type Paths, Request } from './schema.ts'
 
 const DAY_MS = 86_400_000
 
@@ -48,6 +48,40 @@ export const removeCustomer = action({
     const { count } = await read.count(`${at}/bookings/*`, { where: { customer: id } })
     if (count > 0) call.refuse('the customer has bookings')
     return [{ op: 'delete', path: `${at}/customers/${id}` }]
+  },
+})
+
+export const changeCustomer = action({
+  schema: CustomerChange,
+  async run(read, { id, name, before }, call) {
+    const { path, data } =
+      (await read.get(`companies/${companyOf(call)}/customers/${id}`)) ??
+      call.refuse('there is no such customer')
+    if (data.name !== before.name) call.refuse('a colleague has changed the customer')
+    return [{ op: 'patch', path, data: { name } }]
+  },
+})
+
+export const removeItem = action({
+  schema: Call,
+  async run(read, { id }, call) {
+    const at = `companies/${companyOf(call)}` as const
+    const { count } = await read.count(`${at}/bookings/*`, { where: { item: id } })
+    if (count > 0) call.refuse('the item has bookings')
+    return [{ op: 'delete', path: `${at}/items/${id}` }]
+  },
+})
+
+/** Bookings keep the price at which they were made. */
+export const changeItem = action({
+  schema: ItemChange,
+  async run(read, { id, name, centsPerDay, before }, call) {
+    const { path, data } =
+      (await read.get(`companies/${companyOf(call)}/items/${id}`)) ??
+      call.refuse('there is no such item')
+    if (data.name !== before.name || data.centsPerDay !== before.centsPerDay)
+      call.refuse('a colleague has changed the item')
+    return [{ op: 'patch', path, data: { name, centsPerDay } }]
   },
 })
 

@@ -11,15 +11,21 @@ interface Field<Name> {
 interface FormProps<Name extends string> {
   readonly button: string
   readonly fields?: readonly Field<Name>[]
+  /** The values to begin with. */
+  readonly initial?: Readonly<Record<Name, string | number>>
+  /** Asked first. Without it, a double tap would also hit the next row, which moves under the finger. */
+  readonly question?: string
   readonly send: (values: Record<Name, string>) => Promise<unknown>
 }
 
-/** Shows each problem of a refusal beside its field. A refusal that the device holds has a notice instead. */
-export function Form<Name extends string>({ button, fields = [], send }: FormProps<Name>) {
+/** Shows each problem that zod or the node has found beside its field. A refusal that the device holds has a notice instead. */
+export function Form<Name extends string>(props: FormProps<Name>) {
+  const { button, fields = [], initial, question, send } = props
   const [error, setError] = useState<ClientError>()
   const [isSending, setSending] = useState(false)
   function submit(event: SubmitEvent<HTMLFormElement>) {
     event.preventDefault()
+    if (question && !confirm(question)) return
     const form = event.currentTarget
     setError(undefined)
     setSending(true)
@@ -42,7 +48,7 @@ export function Form<Name extends string>({ button, fields = [], send }: FormPro
               ))}
             </select>
           ) : (
-            <input name={name} type={type} disabled={isSending} />
+            <input name={name} type={type} defaultValue={initial?.[name]} disabled={isSending} />
           )}
           <em>{error?.issues?.find(({ path }) => path[0] === name)?.message}</em>
         </label>
@@ -50,5 +56,33 @@ export function Form<Name extends string>({ button, fields = [], send }: FormPro
       <button disabled={isSending}>{button}</button>
       {error && !error.issues?.length && !error.held && <em role="alert">{error.message}</em>}
     </form>
+  )
+}
+
+interface EditProps<Name extends string, Data> {
+  readonly fields: readonly Field<Name>[]
+  readonly data: Data
+  readonly send: (values: Record<Name, string>, before: Data) => Promise<unknown>
+}
+
+/** A button that opens a form. `before` is the data at that moment. */
+export function Edit<Name extends string, Data extends Record<Name, string | number>>({
+  fields,
+  data,
+  send,
+}: EditProps<Name, Data>) {
+  const [before, setBefore] = useState<Data>()
+  const close = () => setBefore(undefined)
+  if (!before) return <button onClick={() => setBefore(data)}>Edit</button>
+  return (
+    <>
+      <Form
+        button="Save"
+        fields={fields}
+        initial={before}
+        send={(values) => send(values, before).then(close)}
+      />
+      <button onClick={close}>Close</button>
+    </>
   )
 }

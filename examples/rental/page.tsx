@@ -3,12 +3,25 @@ import { useState, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
 import { type Action, runAction } from 'skerry/client'
 import { useSync } from 'skerry/react'
-import { book, cancel, invoice, removeCustomer } from './actions.ts'
+import {
+  book,
+  cancel,
+  changeCustomer,
+  changeItem,
+  invoice,
+  removeCustomer,
+  removeItem,
+} from './actions.ts'
 import { client, collectionsOf, signOut } from './client.ts'
-import { Form } from './form.tsx'
-import type { Paths } from './schema.ts'
+import { Edit, Form } from './form.tsx'
+import { Customer, Item, type Paths } from './schema.ts'
 
 const NAME = { name: 'name', label: 'Name' } as const
+const PRICE = { name: 'centsPerDay', label: 'Cents a day', type: 'number' } as const
+
+/** Throws what the node would refuse. Offline, the clerk would otherwise hear of that hours later. */
+const parseItem = ({ name, centsPerDay }: { name: string; centsPerDay: string }) =>
+  Item.parse({ name, centsPerDay: Number(centsPerDay) })
 
 const money = (cents: number) => (cents / 100).toFixed(2)
 
@@ -44,7 +57,11 @@ function App() {
             {isWaiting
               ? `Waiting: ${label}: this will be sent again`
               : `Refused: ${label ?? name}: ${error.message}`}
-            <Form button="Discard" send={() => client.sync.dismiss(write.path)} />
+            <Form
+              button="Discard"
+              question={`Discard "${label ?? name}"?`}
+              send={() => client.sync.dismiss(write.path)}
+            />
           </div>
         )
       })}
@@ -79,7 +96,12 @@ function Company({ company }: { company: string }) {
       query
         .from({ item: all.items })
         .where(({ item }) => isUndefined(item.refused))
-        .select(({ item }) => ({ id: item.index, name: item.data.name })),
+        .select(({ item }) => ({
+          id: item.index,
+          name: item.data.name,
+          centsPerDay: item.data.centsPerDay,
+        }))
+        .orderBy(({ item }) => item.data.name),
   })
   const { data: customers } = useLiveQuery({
     query: (query) =>
@@ -127,12 +149,14 @@ function Company({ company }: { company: string }) {
               {!bill && (
                 <Form
                   button="Invoice"
+                  question={`Invoice ${label}?`}
                   send={() => call('invoice', invoice, { id, label: `Invoice ${label}` })}
                 />
               )}
               {!bill && (
                 <Form
                   button="Cancel"
+                  question={`Cancel the booking of ${label}?`}
                   send={() => call('cancel', cancel, { id, label: `Cancel ${label}` })}
                 />
               )}
@@ -147,8 +171,17 @@ function Company({ company }: { company: string }) {
             <span>
               {name}: {money(cents)} invoiced
             </span>
+            <Edit
+              fields={[NAME]}
+              data={{ name }}
+              send={(values, before) => {
+                const label = `Rename ${before.name} to ${values.name}`
+                return call('change-customer', changeCustomer, { ...values, id, before, label })
+              }}
+            />
             <Form
               button="Remove"
+              question={`Remove ${name}?`}
               send={() => call('remove-customer', removeCustomer, { id, label: `Remove ${name}` })}
             />
           </li>
@@ -157,15 +190,36 @@ function Company({ company }: { company: string }) {
       <Form
         button="Add customer"
         fields={[NAME]}
-        send={(values) => client.push(`${at}/customers/*`, values)}
+        send={async (values) => client.push(`${at}/customers/*`, Customer.parse(values))}
       />
       <h2>Items</h2>
+      <ul aria-label="Items">
+        {items.map(({ id, name, centsPerDay }) => (
+          <li key={id}>
+            <span>
+              {name}: {money(centsPerDay)} a day
+            </span>
+            <Edit
+              fields={[NAME, PRICE]}
+              data={{ name, centsPerDay }}
+              send={async (values, before) => {
+                const item = parseItem(values)
+                const label = `Change ${before.name} to ${item.name}, ${money(item.centsPerDay)} a day`
+                return call('change-item', changeItem, { ...item, id, before, label })
+              }}
+            />
+            <Form
+              button="Remove"
+              question={`Remove ${name}?`}
+              send={() => call('remove-item', removeItem, { id, label: `Remove ${name}` })}
+            />
+          </li>
+        ))}
+      </ul>
       <Form
         button="Add item"
-        fields={[NAME, { name: 'centsPerDay', label: 'Cents a day', type: 'number' }]}
-        send={({ name, centsPerDay }) =>
-          client.push(`${at}/items/*`, { name, centsPerDay: Number(centsPerDay) })
-        }
+        fields={[NAME, PRICE]}
+        send={async (values) => client.push(`${at}/items/*`, parseItem(values))}
       />
     </section>
   )

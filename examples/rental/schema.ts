@@ -5,16 +5,24 @@ import { z } from 'zod'
 const Id = z.string().regex(/^[\w-]{1,40}$/, 'choose one')
 
 const Name = z.string().regex(/\S/, 'enter a name').max(100)
-const Day = z.iso.date('choose a day')
+/** A date field takes "27" for the year 0027. */
+const Day = z.iso.date('choose a day').regex(/^20/, 'enter a year from 2000 to 2099')
 
 export const Customer = z.object({ name: Name })
-export const Item = z.object({ name: Name, centsPerDay: z.int().positive('enter a price') })
+export const Item = z.object({
+  name: Name,
+  centsPerDay: z.int('enter whole cents').positive('enter a price'),
+})
 
 /** A refusal may come hours later, so each call has a label that tells the clerk what it was about. */
 export const Call = z.object({ id: Id, label: z.string().max(300) })
 export const Request = z
   .object({ ...Call.shape, customer: Id, item: Id, from: Day, to: Day })
   .refine(({ from, to }) => from <= to, { path: ['to'], error: 'must not be before the first day' })
+
+/** A correction has the values that the clerk saw, so that it overwrites no colleague's unseen one. */
+export const CustomerChange = z.object({ ...Call.shape, ...Customer.shape, before: Customer })
+export const ItemChange = z.object({ ...Call.shape, ...Item.shape, before: Item })
 
 type Booking = Omit<z.infer<typeof Request>, 'id' | 'label'> & {
   cents: number

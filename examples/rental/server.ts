@@ -4,7 +4,16 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { createServer, defineFilters, hashPassword, typedState } from 'skerry'
-import { book, cancel, invoice, invoiceWrites, removeCustomer } from './actions.ts'
+import {
+  book,
+  cancel,
+  changeCustomer,
+  changeItem,
+  invoice,
+  invoiceWrites,
+  removeCustomer,
+  removeItem,
+} from './actions.ts'
 import { Customer, Item, type Paths } from './schema.ts'
 
 const HOUR_MS = 3_600_000
@@ -15,6 +24,9 @@ const actions = {
   'companies/*/calls/cancel/*': cancel,
   'companies/*/calls/invoice/*': invoice,
   'companies/*/calls/remove-customer/*': removeCustomer,
+  'companies/*/calls/change-customer/*': changeCustomer,
+  'companies/*/calls/remove-item/*': removeItem,
+  'companies/*/calls/change-item/*': changeItem,
 }
 
 // Clerks change bookings and invoices only by calling actions.

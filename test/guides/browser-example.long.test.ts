@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { answerDialogs, doubleTap, expectToFit, PHONE } from '../browser/phone.ts'
 import { scratchDir } from '../cli/command.ts'
 import { root } from '../repo/sources.ts'
 
@@ -34,7 +35,7 @@ test('examples/browser merges offline changes', { timeout: 180_000 }, async (con
   if (why !== undefined) context.skip(why)
   const dir = scratchDir()
   const { url, stop } = await start(dir, '0')
-  const browsers = [await Browser.open(), await Browser.open()] as const
+  const browsers = [await Browser.open(), await Browser.open(PHONE)] as const
   const [ada, bob] = [await browsers[0].visit(url.href), await browsers[1].visit(url.href)]
   await ada.evaluate('navigator.serviceWorker.ready')
   await ada.getByLabel('New item').fill('<b>Tea')
@@ -57,7 +58,21 @@ test('examples/browser merges offline changes', { timeout: 180_000 }, async (con
     await shows(tab, '3 × <b>Tea')
     await tab.getByRole('checkbox', { checked: true }).waitFor()
   }
-  await press(bob, 'Remove')
-  await ada.getByRole('listitem').waitFor({ state: 'detached' })
+  answerDialogs(bob, browsers[1].failures)
+  const long = 'W'.repeat(80)
+  for (const name of [' ', 'Jam 1', 'Jam 2', long]) {
+    await bob.getByLabel('New item').fill(name)
+    await press(bob, 'Add')
+    if (name.trim()) await shows(bob, name)
+  }
+  await expectToFit(bob)
+  const rows = bob.getByRole('listitem')
+  expect(await rows.count()).toBe(4)
+  await doubleTap(rows.filter({ hasText: 'Jam 2' }).getByText('Remove'), () =>
+    rows.nth(3).waitFor({ state: 'detached' }),
+  )
+  await rows.filter({ hasText: 'Jam 1' }).getByText('+1').click()
+  await shows(ada, '2 × Jam 1')
+  expect(await ada.getByRole('listitem').count()).toBe(3)
   expect(browsers.flatMap(({ failures }) => failures)).toEqual([])
 })

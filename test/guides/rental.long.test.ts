@@ -7,6 +7,7 @@ import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { answerDialogs, doubleTap, expectToFit, PHONE } from '../browser/phone.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { read, root } from '../repo/sources.ts'
@@ -40,8 +41,10 @@ const listOf = (page: Page, name: string) => page.getByRole('list', { name })
 const lists = (page: Page, name: string, rows: string[]) =>
   expect.poll(() => listOf(page, name).locator('span').allTextContents(), PATIENT).toEqual(rows)
 
-const press = (page: Page, list: string, hasText: string, name: string) =>
-  listOf(page, list).getByRole('listitem').filter({ hasText }).getByRole('button', { name }).click()
+const buttonIn = (page: Page, list: string, hasText: string, name: string) =>
+  listOf(page, list).getByRole('listitem').filter({ hasText }).getByRole('button', { name })
+
+const press = (...where: Parameters<typeof buttonIn>) => buttonIn(...where).click()
 
 const shows = (page: Page, text: string) => page.getByText(text).first().waitFor(PATIENT)
 
@@ -51,8 +54,11 @@ async function rental() {
   const node = await start(dir)
   const browsers: Browser[] = []
   async function signIn(name: string): Promise<Page> {
-    browsers.push(await Browser.open())
-    return signInAt(await browsers.at(-1)!.visit(node.url.href), name)
+    const browser = await Browser.open(PHONE)
+    browsers.push(browser)
+    const page = await browser.visit(node.url.href)
+    answerDialogs(page, browser.failures)
+    return signInAt(page, name)
   }
   async function signInAt(page: Page, name: string): Promise<Page> {
     const [, Password = ''] = new RegExp(`^${name} .* (\\S+)$`, 'm').exec(node.output())!
@@ -126,9 +132,23 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   await ada.getByText('Last daymust not be before the first day').waitFor()
   await submit(ada, 'Add item', { Name: ' ', 'Cents a day': '0' })
   for (const problem of ['Nameenter a name', 'Cents a dayenter a price']) await shows(ada, problem)
-  await shows(ada, 'does not fit its schema')
-  expect(await ada.getByLabel('Item').getByRole('option').allTextContents()).toEqual(['', 'Saw'])
-  await ada.getByRole('button', { name: 'Discard' }).click()
+  await submit(ada, 'Add customer', { Name: ' ' })
+  await ada.getByRole('form', { name: 'Add customer' }).getByText('enter a name').waitFor()
+  expect(await ada.getByRole('alert').count()).toBe(0)
+  await book(ada, 'Kai', '0027-01-01', '0027-01-01')
+  await shows(ada, 'First dayenter a year from 2000 to 2099')
+  await expectToFit(ada)
+
+  for (const Name of ['Axe', 'Drill']) await submit(ada, 'Add item', { Name, 'Cents a day': '1' })
+  const items = ['Drill: 0.01 a day', 'Saw: 5.00 a day']
+  await lists(ada, 'Items', ['Axe: 0.01 a day', ...items])
+  await doubleTap(buttonIn(ada, 'Items', 'Axe', 'Remove'), () => lists(ada, 'Items', items))
+  await press(ada, 'Items', 'Drill', 'Edit')
+  const long = 'W'.repeat(100)
+  await expectToFit(ada)
+  await submit(ada, 'Save', { Name: long, 'Cents a day': '250' })
+  await lists(ada, 'Items', ['Saw: 5.00 a day', `${long}: 2.50 a day`])
+  await expectToFit(ada)
 
   const bookings = [
     ['Kai', '2020-01-01', 'Saw for Kai, 2020-01-01 to 2020-01-01: 5.00'],
@@ -139,12 +159,25 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
     await book(ada, customer, day, day)
     await shows(ada, row)
   }
-  await press(ada, 'Bookings', '2090', 'Invoice')
   await press(ada, 'Customers', 'Mia', 'Remove')
   await shows(ada, 'the customer has bookings')
-  await press(ada, 'Bookings', 'Mia', 'Cancel')
+  await press(ada, 'Items', 'Saw', 'Remove')
+  await shows(ada, 'the item has bookings')
+  await expectToFit(ada)
+  await doubleTap(buttonIn(ada, 'Bookings', 'Mia', 'Cancel'), () =>
+    lists(ada, 'Bookings', [bookings[1][2], bookings[0][2]]),
+  )
+  await press(ada, 'Bookings', '2090', 'Invoice')
   await lists(ada, 'Bookings', [`${bookings[1][2]}, invoice 1`, bookings[0][2]])
-  await press(ada, 'Customers', 'Mia', 'Remove')
+  await submit(ada, 'Add customer', { Name: 'Noa' })
+  await shows(ada, 'Noa: 0.00')
+  const customers = ['Kai: 5.00 invoiced', 'Noa: 0.00 invoiced']
+  await doubleTap(buttonIn(ada, 'Customers', 'Mia', 'Remove'), () =>
+    lists(ada, 'Customers', customers),
+  )
+  await press(ada, 'Customers', 'Noa', 'Edit')
+  await submit(ada, 'Save', { Name: 'Noah' })
+  await press(ada, 'Customers', 'Noah', 'Remove')
   await lists(ada, 'Customers', ['Kai: 5.00 invoiced'])
   await shows(ada, 'online, 0 unsent')
 
@@ -185,7 +218,19 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   }
   await press(ada, 'Customers', 'Mia', 'Remove')
   await book(bob, 'Mia', '2090-02-01', '2090-02-01')
-  await shows(bob, 'offline, 2 unsent')
+  await submit(bob, 'Add item', { Name: 'Axe' })
+  await shows(bob, 'enter a price')
+  for (const [page, price] of [
+    [ada, '6'],
+    [bob, '7'],
+  ] as const) {
+    await press(page, 'Items', 'Saw', 'Edit')
+    await submit(page, 'Save', { 'Cents a day': `${price}00` })
+    await lists(page, 'Items', [`Saw: ${price}.00 a day`])
+    await press(page, 'Customers', 'Kai', 'Edit')
+    await submit(page, 'Save', { Name: page === ada ? 'Kay' : 'Cai' })
+  }
+  await shows(bob, 'offline, 4 unsent')
   await bob.getByRole('button', { name: 'Sign out' }).click()
   await shows(bob, 'some changes exist only on this device')
 
@@ -196,9 +241,13 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   await bob.goto(url.href)
   await shows(bob, `Refused: Invoice ${ofKai}: the booking was cancelled, or has an invoice`)
   await shows(bob, 'Refused: Book Saw for Mia, 2090-02-01 to 2090-02-01: there is no such customer')
+  await shows(bob, 'Refused: Change Saw to Saw, 7.00 a day: a colleague has changed the item')
+  await shows(bob, 'Refused: Rename Kai to Cai: a colleague has changed the customer')
+  await expectToFit(bob)
   for (const page of [ada, bob]) {
-    await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice 1`])
-    await lists(page, 'Customers', ['Kai: 5.00 invoiced'])
+    await lists(page, 'Bookings', [`${ofKai.replace('Kai', 'Kay')}: 5.00, invoice 1`])
+    await lists(page, 'Customers', ['Kay: 5.00 invoiced'])
+    await lists(page, 'Items', ['Saw: 6.00 a day'])
   }
   await bob.getByRole('button', { name: 'Sign out' }).click()
   await shows(bob, 'some changes exist only on this device')

@@ -1,0 +1,39 @@
+import type { Locator, Page } from 'playwright-core'
+import { expect } from 'vitest'
+
+export const PHONE = { viewport: { width: 375, height: 667 }, hasTouch: true }
+
+const declining = new WeakSet<Page>()
+
+/** Confirms each question of a page, except during a stray tap. Adds its alerts to `alerts`. */
+export function answerDialogs(page: Page, alerts: string[]): void {
+  page.on('dialog', (dialog) => {
+    if (dialog.type() === 'alert') alerts.push(dialog.message())
+    void (declining.has(page) ? dialog.dismiss() : dialog.accept())
+  })
+}
+
+/**
+ * Taps a button, and the same spot again once `changed` resolves. The user did not mean the second tap, and so declines
+ * its question. The page needs `answerDialogs`.
+ */
+export async function doubleTap(button: Locator, changed: () => Promise<unknown>): Promise<void> {
+  const page = button.page()
+  await button.scrollIntoViewIfNeeded()
+  const { x, y, width, height } = (await button.boundingBox())!
+  const tap = () => page.touchscreen.tap(x + width / 2, y + height / 2)
+  await tap()
+  await changed()
+  declining.add(page)
+  await tap()
+  // A page answers only once its question is closed.
+  await page.evaluate('new Promise(requestAnimationFrame)')
+  declining.delete(page)
+}
+
+/** Checks that neither the page nor an open dialog scrolls sideways. */
+export async function expectToFit(page: Page): Promise<void> {
+  const overflow = `Math.max(...[...document.querySelectorAll('html, dialog')].map(
+    (element) => element.scrollWidth - element.clientWidth))`
+  expect(await page.evaluate(overflow)).toBe(0)
+}
