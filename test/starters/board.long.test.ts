@@ -1,8 +1,11 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { BrowserContextOptions } from 'playwright-core'
 import { beforeEach, expect, test } from 'vitest'
-import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { Browser, shareChromium, storedText, whyNoChromium } from '../browser/chromium.ts'
+import { answerDialogs, doubleTap, expectToFit, PHONE } from '../browser/phone.ts'
 import { run } from '../cli/command.ts'
+import { connected } from '../client/connected.ts'
 import { read } from '../repo/sources.ts'
 import { freePort } from '../support/free-port.ts'
 import { checkTypes, imitateSafari, newProject, signIn, start } from './project.ts'
@@ -29,14 +32,11 @@ function passwordIn(dir: string, name: string): string {
   return words[words.indexOf(name) + 1]!
 }
 
-async function signedIn(dir: string, link: string, user: string) {
-  const browser = await Browser.open()
+async function signedIn(dir: string, link: string, user: string, options?: BrowserContextOptions) {
+  const browser = await Browser.open(options)
   browser.context.setDefaultTimeout(PATIENCE.timeout)
   const page = await browser.visit(link)
-  page.on('dialog', (dialog) => {
-    if (dialog.message() !== 'Delete this task?') browser.failures.push(dialog.message())
-    void dialog.accept()
-  })
+  answerDialogs(page, browser.failures)
   await signIn(page, user, passwordIn(dir, user))
   return {
     browser,
@@ -126,13 +126,9 @@ test(
     await ada.shows(/^Online$/)
     await ada.texts('nav button').toEqual(['design'])
     await bob.page.goto(link)
-    await bob.shows(/You have replaced.*"Checkout of ada"/)
+    await bob.shows(/You have replaced.*Title: Checkout of ada/)
     await ada.press('Discard')
-    await bob.page
-      .getByRole('alert')
-      .filter({ hasText: /A newer edit.*2099-01-20/ })
-      .getByText('OK', { exact: true })
-      .click()
+    await bob.shows(/A newer change.*Due: Jan 20, 2099/)
     await bob.texts('[role=alert]').toHaveLength(1)
     await bob.press('OK')
     for (const { browser, press, shows, texts } of [ada, bob]) {
@@ -143,6 +139,97 @@ test(
           await shows(text)
       expect(browser.failures).toEqual([])
     }
+  },
+)
+
+test(
+  'in Chromium, on phones: neither a double tap, a missing Enter nor a deleted task loses what a user has written',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const { link } = await start(dir, { PORT: '0' })
+    const ada = await signedIn(dir, link, 'ada', PHONE)
+    const bob = await signedIn(dir, link, 'bob', PHONE)
+    await bob.page.getByRole('switch').click()
+
+    await ada.press('mobile')
+    await ada.page.getByRole('searchbox').fill('checkout')
+    await ada.enter('Add a task', 'Call back')
+    await ada.texts('#todo strong').toContain('Call back')
+
+    await ada.press('Redesign')
+    const items = ['Build a prototype', 'Test on a phone']
+    await doubleTap(ada.page.getByLabel('Remove Sketch'), () =>
+      ada.texts('.item label').toEqual(items),
+    )
+    const tags = 'dialog .tag'
+    await doubleTap(ada.page.locator(tags).first(), () => ada.texts(tags).toHaveLength(1))
+    await ada.enter('Title', '   ')
+    const long = 'w'.repeat(80)
+    await ada.page.getByLabel('Add a tag').fill(long)
+    await ada.press('Close')
+    await ada.shows(long)
+    await expectToFit(ada.page)
+    await ada.press('Redesign')
+    await ada.texts(tags).toHaveLength(2)
+    await ada.texts('.item label').toEqual(items)
+    await ada.enter('Description', 'By Ada.')
+    await expectToFit(ada.page)
+
+    await bob.press('Redesign')
+    await bob.shows('By Ada.')
+    await bob.shows(/^Available offline/)
+    await expect.poll(() => storedText(bob.page), PATIENCE).toContain('texts/3/')
+    await bob.page.evaluate('navigator.serviceWorker.ready')
+    await bob.browser.context.setOffline(true)
+    await bob.page.reload()
+    await bob.press('Redesign')
+    await bob.shows('By Ada.')
+    await bob.enter('Add an item', 'Before the deletion')
+    await bob.shows('Before the deletion')
+    // Her own last words are no leftover.
+    await ada.page.getByLabel('Description').pressSequentially('Obsolete')
+    await ada.press('Delete task')
+    await ada.texts('#doing strong').toEqual(['Interview five customers'])
+    await bob.page.getByLabel('Description').pressSequentially('By Bob. ')
+    await bob.enter('Add an item', long)
+    await bob.page.getByLabel('Test on a phone', { exact: true }).click()
+    await bob.page.getByLabel('Status').selectOption('done')
+    await bob.press('Close')
+    await bob.press('Interview')
+    await bob.page.getByLabel('Priority').selectOption('2')
+    await bob.press('Close')
+    await ada.press('Interview')
+    await ada.page.getByLabel('Priority').selectOption('0')
+    await ada.press('Close')
+    await ada.shows(/^Online$/)
+    await ada.texts('[role=alert]').toEqual([])
+
+    await bob.browser.context.setOffline(false)
+    await bob.shows('Redesign the checkout was deleted while somebody wrote on it')
+    await bob.shows('Your change to Redesign the checkout was refused: the task was deleted.')
+    // The device has it all after a reload too.
+    await bob.shows(/^Online$/)
+    await bob.page.reload()
+    await bob.shows(/^Online$/)
+    const written: unknown[] = [
+      expect.stringMatching(/^(?=.*By Ada)(?=.*By Bob)/s),
+      long,
+      'Before the deletion',
+    ]
+    const edits = ['Ticked', 'Status: Done', 'Priority: High']
+    await bob.texts('q').toEqual(expect.arrayContaining([...written, ...edits]))
+    await expectToFit(bob.page)
+    for (const hasText of ['was refused', 'Copy what you need'])
+      await bob.page.getByRole('alert').filter({ hasText }).getByText('Discard').click()
+    await bob.press('OK')
+    for (const { texts } of [ada, bob]) await texts('[role=alert]').toEqual([])
+    await bob.shows(/^Online$/)
+    const token = await ada.page.evaluate<string>('localStorage.token')
+    const client = connected(link, { token })
+    for (const kind of ['checklists', 'texts'])
+      expect(await client.list(`teams/design/${kind}/3/*`)).toEqual([])
+    expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
   },
 )
 
@@ -260,8 +347,10 @@ test(
     await page.reload()
     await signIn(page, 'bob', passwordIn(dir, 'bob'))
     await shows(/^Online$/)
+    const question = page.waitForEvent('dialog')
     await press('Sign out')
+    expect((await question).message()).toContain('exist only on this device')
     await page.getByLabel('Password').waitFor()
-    expect(browser.failures).toEqual([expect.stringContaining('exist only on this device')])
+    expect(browser.failures).toEqual([])
   },
 )

@@ -2,6 +2,7 @@ import { type DragEvent, useState } from 'react'
 import { useSync, useWatch } from 'skerry/react'
 import { AddInput, Tag } from './controls.tsx'
 import { Details } from './details.tsx'
+import { Leftovers } from './leftovers.tsx'
 import { Viewers } from './presence.tsx'
 import { client, report } from './session.ts'
 import { addTask, COLUMNS, dateIn, keepTeam, PRIORITIES, type Status, type Task } from './tasks.ts'
@@ -24,6 +25,13 @@ export function Board({ team }: { team: string }) {
   const tags = tag ? [tag] : new Set(tasks.flatMap(({ data }) => Object.keys(data.tags ?? {})))
   const copy = kept?.[team]
   const toggleCopy = () => (copy ? client.sync.release(team) : keepTeam(client, team)).catch(report)
+
+  function add(title: string, status: Status) {
+    // The search or the tag would hide the new task.
+    setText('')
+    setTag('')
+    return addTask(client, team, title, status)
+  }
 
   function column(status: Status) {
     const cards = tasks.filter(({ data }) => data.status === status)
@@ -52,13 +60,14 @@ export function Board({ team }: { team: string }) {
             <Card task={data} checks={itemsOf(index).map((item) => item.data.done)} />
           </button>
         ))}
-        <AddInput label="Add a task" add={(title) => addTask(client, team, title, status)} />
+        <AddInput label="Add a task" add={(title) => add(title, status)} />
       </section>
     )
   }
 
   return (
     <>
+      <Leftovers team={team} />
       <div className="row heading">
         <h1>{team}</h1>
         <Viewers team={team} />
@@ -70,6 +79,7 @@ export function Board({ team }: { team: string }) {
         <input
           type="search"
           placeholder="Search"
+          value={text}
           onChange={({ target }) => setText(target.value)}
         />
         {[...tags].sort().map((name) => (

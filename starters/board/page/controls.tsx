@@ -1,4 +1,4 @@
-import { type CSSProperties, type KeyboardEvent, useState } from 'react'
+import { type CSSProperties, type KeyboardEvent, type SyntheticEvent, useState } from 'react'
 import { report } from './session.ts'
 
 const isEnter = (event: KeyboardEvent) => event.key === 'Enter' && !event.nativeEvent.isComposing
@@ -15,7 +15,8 @@ interface FieldProps {
 export function Field({ label, value = '', save, ...input }: FieldProps) {
   const [draft, setDraft] = useState<string>()
   async function finish(isValid: boolean) {
-    if (isValid && draft !== undefined && draft !== value) await save(draft)
+    const text = draft?.trim() ?? value
+    if (isValid && text !== value && (text || !input.required)) await save(text)
     setDraft((latest) => (latest === draft ? undefined : latest))
   }
   return (
@@ -32,14 +33,24 @@ export function Field({ label, value = '', save, ...input }: FieldProps) {
   )
 }
 
+/** Adds its text at Enter, and when the user leaves the input. */
 export function AddInput({ label, add }: { label: string; add(text: string): Promise<unknown> }) {
-  function submit(form: FormData) {
-    const text = String(form.get('text')).trim()
-    if (text) add(text).catch(report)
+  const [text, setText] = useState('')
+  function submit(event: SyntheticEvent) {
+    event.preventDefault()
+    setText('')
+    if (text.trim()) add(text.trim()).catch(report)
   }
   return (
-    <form className="add" action={submit}>
-      <input name="text" aria-label={label} placeholder={`+ ${label}`} autoComplete="off" />
+    <form className="add" onSubmit={submit}>
+      <input
+        aria-label={label}
+        placeholder={`+ ${label}`}
+        autoComplete="off"
+        value={text}
+        onChange={({ target }) => setText(target.value)}
+        onBlur={submit}
+      />
     </form>
   )
 }

@@ -21,7 +21,7 @@ export function Description({ path }: { path: string }) {
     const doc = new Y.Doc()
     const awareness = cursorsOf(doc)
     const provider = new SkerryProvider(client, path, doc, { awareness })
-    openTexts.add(provider)
+    openTexts.set(provider, path)
     // Stored text that loads later reaches the editor like any other edit.
     const text = doc.getText('body')
     const extensions = [SETUP, yCollab(text, awareness)]

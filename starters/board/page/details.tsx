@@ -2,12 +2,12 @@ import { generateKeyBetween } from 'fractional-indexing'
 import { useWatch } from 'skerry/react'
 import { AddInput, Field, Tag } from './controls.tsx'
 import { Description } from './description.tsx'
-import { client, report } from './session.ts'
+import { client, closeTexts, report } from './session.ts'
 import { COLUMNS, deleteTask, PRIORITIES, type Status, type Task } from './tasks.ts'
 
 const showModal = (dialog: HTMLDialogElement | null) => dialog?.showModal()
 
-/** Escape must save the field that is being edited. */
+/** Closing must save the field that is being edited. */
 const blur = () => document.querySelector<HTMLElement>(':focus')?.blur()
 
 export function Details({ team, id, onClose }: { team: string; id: string; onClose(): void }) {
@@ -18,10 +18,16 @@ export function Details({ team, id, onClose }: { team: string; id: string; onClo
   const edit = (changes: Partial<Task>) => client.patch(path, changes).catch(report)
   const setTag = (name: string, value: true | null) =>
     client.patch(path, { tags: { [name]: value } }).catch(report)
-  const remove = () => confirm('Delete this task?') && deleteTask(client, team, id).catch(report)
+  const removeTag = (name: string) => confirm(`Remove the tag "${name}"?`) && setTag(name, null)
+  const textPath = `teams/${team}/texts/${id}`
+  async function remove() {
+    if (!confirm('Delete this task?')) return
+    await closeTexts(textPath)
+    await deleteTask(client, team, id, task.title).catch(report)
+  }
   return (
     <dialog ref={showModal} onCancel={blur} onClose={onClose} closedby="any" aria-label="Task">
-      <form method="dialog">
+      <form method="dialog" onSubmit={blur}>
         <button aria-label="Close">✕</button>
       </form>
       <Field label="Title" value={task.title} save={(title) => edit({ title })} required />
@@ -47,12 +53,12 @@ export function Details({ team, id, onClose }: { team: string; id: string; onClo
       <h3>Tags</h3>
       <div className="row">
         {Object.keys(task.tags ?? {}).map((name) => (
-          <Tag key={name} name={name} removes onClick={() => setTag(name, null)} />
+          <Tag key={name} name={name} removes onClick={() => removeTag(name)} />
         ))}
         <AddInput label="Add a tag" add={(name) => setTag(name.toLowerCase(), true)} />
       </div>
       <h3>Description</h3>
-      <Description path={`teams/${team}/texts/${id}`} />
+      <Description path={textPath} />
       <h3>Checklist</h3>
       <Checklist team={team} id={id} />
       <button className="danger" onClick={remove}>
@@ -67,6 +73,9 @@ function Checklist({ team, id }: { team: string; id: string }) {
   const glob = `teams/${team}/checklists/${id}/*` as const
   const { value: items = [] } = useWatch(client, glob, { orderBy: 'position' })
   const position = generateKeyBetween(items.at(-1)?.data.position, null)
+  // Without a question, a double tap would also remove the next item, which moves under the finger.
+  const remove = (path: string, text: string) =>
+    confirm(`Remove "${text}"?`) && client.delete(path).catch(report)
   return (
     <>
       {items.map(({ path, data: { text, done } }) => (
@@ -79,7 +88,7 @@ function Checklist({ team, id }: { team: string; id: string }) {
             />
             {text}
           </label>
-          <button aria-label={`Remove ${text}`} onClick={() => client.delete(path).catch(report)}>
+          <button aria-label={`Remove ${text}`} onClick={() => remove(path, text)}>
             ×
           </button>
         </div>

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'react'
 import type { RefusedWrite } from 'skerry/client'
 import { useSync, useWatch } from 'skerry/react'
 import { client, report } from './session.ts'
+import { COLUMNS, PRIORITIES, type Status } from './tasks.ts'
 
 const { sync } = client
 
@@ -15,7 +16,7 @@ const isText = (path: string) => path.split('/')[2] === 'texts'
 
 /** Tells the user of writes that went wrong, which may be hours after they were made. */
 export function Notices() {
-  const { refused, overruled, conflicts = [] } = useSync(client)
+  const { refused } = useSync(client)
   const [hasUpdate, setHasUpdate] = useState(false)
   useEffect(() => {
     const updated = () => setHasUpdate(true)
@@ -23,15 +24,12 @@ export function Notices() {
     return () => removeEventListener('skerry:update', updated)
   }, [])
   const refusedTasks = new Set(refused.map(({ write }) => taskOf(write.path)))
-  const mine = overruled.map(({ write }) => write)
-  const theirs = conflicts.map(({ path, replaced }) => ({ path, data: replaced }))
   return (
     <>
       {[...refusedTasks].map((task) => (
         <Refused key={task} writes={refused.filter(({ write }) => taskOf(write.path) === task)} />
       ))}
-      <LostEdits list="overruled" edits={mine} text="A newer edit has replaced yours" />
-      <LostEdits list="conflicts" edits={theirs} text="You have replaced somebody else's edit" />
+      <LostEdits />
       <StorageWarning />
       {hasUpdate && (
         <p role="alert">
@@ -60,13 +58,19 @@ function StorageWarning() {
 function Refused({ writes }: { writes: RefusedWrite[] }) {
   const [{ write, error }] = writes
   const { roles, setAside = 0 } = useSync(client)
-  const task = useWatch(client, taskOf(write.path))
+  const { isDeleted, isMissing } = useTask(write.path)
   const hasLeft = roles && !roles.includes(`member:${write.path.split('/')[1]}`)
-  const reason = hasLeft ? 'you have no access to its team' : error.message
+  let reason = error.message
+  if (error.code === 'SKERRY_NOT_FOUND') reason = 'what you have changed is gone'
+  if (isDeleted) reason = 'the task was deleted'
+  if (hasLeft) reason = 'you have no access to its team'
   // Later edits of a description need the refused ones, so those stay while the user has the task.
-  const isGone = hasLeft || (task.complete && !task.value)
+  const isGone = hasLeft || isMissing
   const paths = writes.map((each) => each.write.path).filter((path) => isGone || !isText(path))
-  const discard = () => Promise.all(paths.map((path) => sync.dismiss(path, 'refused')))
+  function discard() {
+    if (!confirm('Discard your change?')) return
+    for (const path of paths) sync.dismiss(path, 'refused').catch(report)
+  }
   // After a restore, the task may be among the lost entries. The edit is sent again once it is back.
   if (setAside > 0 && writes.some((each) => each.error.code === 'SKERRY_NOT_FOUND'))
     return (
@@ -80,41 +84,85 @@ function Refused({ writes }: { writes: RefusedWrite[] }) {
     <p role="alert">
       <span>
         Your change to <Title path={write.path} /> was refused: {reason}.
+        {writes.map(({ write }, at) => (
+          <Values key={at} path={write.path} data={write.data} />
+        ))}
       </span>
-      <button onClick={() => sync.retry().catch(report)}>Try again</button>
-      {paths.length > 0 && <button onClick={() => discard().catch(report)}>Discard</button>}
+      {!isDeleted && <button onClick={() => sync.retry().catch(report)}>Try again</button>}
+      {paths.length > 0 && <button onClick={discard}>Discard</button>}
     </p>
   )
 }
 
-interface LostEditsProps {
-  list: 'overruled' | 'conflicts'
-  edits: { path: string; data?: unknown }[]
-  text: string
+/**
+ * When two users change the same field, the later edit wins. This shows the values that lost. They share one button,
+ * so that a double tap dismisses no further notice.
+ */
+function LostEdits() {
+  const { overruled, conflicts = [] } = useSync(client)
+  const mine = overruled.map(({ write: { path, data } }) => ({ path, data, isMine: true }))
+  const theirs = conflicts.map(({ path, replaced }) => ({ path, data: replaced, isMine: false }))
+  // The provider of a description recovers its lost edits, so those must not be dismissed.
+  const edits = [...mine, ...theirs].filter(({ path }) => !isText(path))
+  if (edits.length === 0) return null
+  function dismiss() {
+    for (const { path, isMine } of edits)
+      sync.dismiss(path, isMine ? 'overruled' : 'conflicts').catch(report)
+  }
+  return (
+    <p role="alert">
+      {edits.map(({ path, data, isMine }, at) => (
+        <span key={at}>
+          {isMine ? 'A newer change has replaced yours' : "You have replaced somebody else's edit"}{' '}
+          in <Title path={path} />.
+          <Values path={path} data={data} />
+        </span>
+      ))}
+      <button onClick={dismiss}>OK</button>
+    </p>
+  )
 }
 
-/** When two users change the same field, the later edit wins. This shows the values that lost. */
-function LostEdits({ list, edits, text }: LostEditsProps) {
-  // The provider of a description recovers its lost edits, so those must not be dismissed.
-  const paths = new Set(edits.map(({ path }) => path).filter((path) => !isText(path)))
-  return [...paths].map((path) => {
-    const values = edits
-      // The data of a batch is its list of writes.
-      .filter((edit) => edit.path === path && !Array.isArray(edit.data))
-      .flatMap(({ data }) => Object.entries(data ?? {}))
-      .map(([field, value]) => ` The replaced value of ${field} was ${JSON.stringify(value)}.`)
-    return (
-      <p role="alert" key={path}>
-        <span>
-          {text} in <Title path={path} />.{values}
-        </span>
-        <button onClick={() => sync.dismiss(path, list).catch(report)}>OK</button>
-      </p>
-    )
-  })
+/** Shows the fields of a write in the words of the form. */
+function Values({ path, data }: { path: string; data: unknown }) {
+  // The data of a batch is its list of writes.
+  if (isText(path) || Array.isArray(data)) return null
+  return Object.entries(data ?? {})
+    .filter(([field]) => field !== 'position')
+    .map(([field, value]) => <q key={field}>{describe(field, value)}</q>)
+}
+
+function describe(field: string, value: unknown): string {
+  switch (field) {
+    case 'status':
+      return `Status: ${COLUMNS[value as Status]}`
+    case 'priority':
+      return `Priority: ${PRIORITIES[value as number]}`
+    case 'due':
+      return `Due: ${new Date(`${value}T00:00`).toLocaleDateString([], { dateStyle: 'medium' })}`
+    case 'tags': {
+      const tags = Object.entries(value ?? {})
+      return `Tags: ${tags.map(([name, isSet]) => (isSet ? name : `not ${name}`)).join(', ')}`
+    }
+    case 'text':
+      return `Checklist: ${value}`
+    case 'done':
+      return value ? 'Ticked' : 'Not ticked'
+    default:
+      return `${field[0].toUpperCase()}${field.slice(1)}: ${value}`
+  }
+}
+
+/** Watches the task that an entry belongs to. */
+function useTask(path: string) {
+  const [, team, , id] = path.split('/')
+  const task = useWatch(client, taskOf(path))
+  const deleted = useWatch(client, `teams/${team}/deleted/${id}`)
+  const isMissing = task.complete && !task.value
+  const title = task.value?.data.title ?? deleted.value?.data.title ?? `a task of ${team}`
+  return { title, isMissing, isDeleted: isMissing && !!deleted.value }
 }
 
 function Title({ path }: { path: string }) {
-  const { value } = useWatch(client, taskOf(path))
-  return <b>{value?.data.title ?? `a task of ${path.split('/')[1]}`}</b>
+  return <b>{useTask(path).title}</b>
 }

@@ -17,21 +17,26 @@ export function report(error: Error) {
   if (!(error instanceof ClientError && (error.held ?? error.kept))) alert(error.message)
 }
 
-/** Descriptions must be saved before the user changes. */
-export const openTexts = new Set<SkerryProvider>()
+/** The open descriptions, with their paths. They must be saved before the user changes, or their task is deleted. */
+export const openTexts = new Map<SkerryProvider, string>()
 
 export async function closeText(provider: SkerryProvider) {
   await provider.destroy().catch(report)
   openTexts.delete(provider)
 }
 
+/** Closes the description at a path, or all. */
+export async function closeTexts(only?: string) {
+  for (const [provider, path] of openTexts) if (!only || path === only) await closeText(provider)
+}
+
 export async function signIn(name: string, password: string) {
-  await Promise.all([...openTexts].map(closeText))
+  await closeTexts()
   await client.signIn({ name, password })
 }
 
 export async function signOut() {
-  await Promise.all([...openTexts].map(closeText))
+  await closeTexts()
   // Let writes that are on their way arrive. The user decides on the rest.
   const timeout = new Promise((resolve) => setTimeout(resolve, 5000))
   if (client.sync.state.online) await Promise.any([client.sync.caughtUp(), timeout])

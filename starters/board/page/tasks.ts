@@ -1,5 +1,4 @@
 import type { TypedClient } from 'skerry/client'
-import { deleteDocument } from 'skerry/yjs'
 
 export const COLUMNS = { todo: 'To do', doing: 'In progress', done: 'Done' }
 export const PRIORITIES = ['Low', 'Normal', 'High']
@@ -17,10 +16,14 @@ export interface Task {
   tags?: Record<string, true>
 }
 
-/** The compiler checks each read and write against these. Descriptions are Yjs documents in `texts`. */
+/** The compiler checks each read and write against these. */
 export type Paths = {
   'teams/*/tasks/*': Task
   'teams/*/checklists/*/*': { text: string; done: boolean; position: string }
+  /** The parts of a description, which is a Yjs document. */
+  'teams/*/texts/*/*': unknown
+  /** Lets a notice name a task that is gone. */
+  'teams/*/deleted/*': { title: string }
 }
 
 type Client = TypedClient<Paths>
@@ -29,18 +32,23 @@ export function addTask(client: Client, team: string, title: string, status: Sta
   return client.push(`teams/${team}/tasks/*`, { title, status, priority: 1, due: dateIn(7) })
 }
 
-export async function deleteTask(client: Client, team: string, id: string) {
-  await client.batch([
+export function deleteTask(client: Client, team: string, id: string, title: string) {
+  return client.batch([
     { op: 'delete', path: `teams/${team}/tasks/${id}` },
     { op: 'delete', path: `teams/${team}/checklists/${id}/*` },
+    // After `deleteDocument`, nobody could read what an offline device still adds to the description.
+    { op: 'delete', path: `teams/${team}/texts/${id}/*` },
+    { op: 'set', path: `teams/${team}/deleted/${id}`, data: { title } },
   ])
-  await deleteDocument(client, `teams/${team}/texts/${id}`)
 }
 
 /** Keeps all data of a team on this device. Otherwise it has only what the user has looked at. */
 export function keepTeam(client: Client, team: string) {
-  const globs = ['tasks/*', 'checklists/*/*', 'texts/*/*'].map((glob) => `teams/${team}/${glob}`)
-  return client.sync.keep(team, globs)
+  const globs = ['tasks/*', 'checklists/*/*', 'texts/*/*', 'deleted/*']
+  return client.sync.keep(
+    team,
+    globs.map((glob) => `teams/${team}/${glob}`),
+  )
 }
 
 /** Returns the local date some days from today. */
