@@ -17,7 +17,7 @@ export const roles = {
   ],
 }
 
-const text = (maxLength: number) => ({ type: 'string', minLength: 1, maxLength })
+const text = (maxLength: number) => ({ type: 'string', pattern: '\\S', maxLength })
 
 function only(properties: object) {
   const required = Object.keys(properties)

@@ -6,7 +6,15 @@ import { createChat } from './node.ts'
 
 const secret = setting('AUTH_SECRET', 'a secret that you keep: openssl rand -hex 32', /^.{32,}$/)
 const smtp = createTransport(
-  setting('SMTP_URL', 'your mail server, such as smtps://USER:PASSWORD@HOST', /^smtps?:\/\//),
+  {
+    url: setting(
+      'SMTP_URL',
+      'your mail server, such as smtps://USER:PASSWORD@HOST',
+      /^smtps?:\/\//,
+    ),
+    // By default, `skerry status` would learn of a mail server that hangs only after ten minutes.
+    socketTimeout: 60_000,
+  },
   { from: setting('MAIL_FROM', 'the address that sends the mails', /@/) },
 )
 // Otherwise all visitors would have the proxy's address, and share one rate limit.

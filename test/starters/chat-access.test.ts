@@ -30,6 +30,7 @@ test("the chat's members write and delete only as themselves, and only in their 
     ['cy', 'GET', 'groups/crew/messages/1', undefined, 403],
     ['cy', 'POST', 'groups/crew/messages/3', message('cy'), 403],
     ['bob', 'POST', 'groups/crew/names/bob', { name: 'Bob' }, 200],
+    ['bob', 'POST', 'groups/crew/names/bob', { name: '  ' }, 400],
     ['bob', 'POST', 'groups/crew/names/ada', { name: 'Bob' }, 403],
     ['ada', 'POST', 'groups/crew/info', { name: 'Crew' }, 200],
     ['bob', 'POST', 'groups/crew/info', { name: 'Mine' }, 403],

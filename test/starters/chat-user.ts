@@ -1,6 +1,7 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { type Browser, storedText } from '../browser/chromium.ts'
+import { answerDialogs } from '../browser/phone.ts'
 
 export const PATIENCE = { timeout: 90_000 }
 
@@ -27,10 +28,7 @@ export class ChatUser {
   async open(link: string): Promise<void> {
     await this.page?.close()
     this.page = await this.browser.visit(link)
-    this.page.on('dialog', (dialog) => {
-      if (dialog.type() === 'alert') this.browser.failures.push(dialog.message())
-      void dialog.accept()
-    })
+    answerDialogs(this.page, this.browser.failures)
   }
 
   press(name: string): Promise<void> {
@@ -45,11 +43,16 @@ export class ChatUser {
     return expect.poll(() => this.page.locator(selector).allTextContents(), PATIENCE)
   }
 
-  async signUp(mailbox: Mailbox): Promise<void> {
+  /** Signs up as far as the mail. */
+  async register(): Promise<void> {
     await this.press('Create an account')
     await this.page.getByLabel('Your name').fill(this.name)
     await this.#submit('Sign up', PASSWORD)
     await this.shows('Check your mail')
+  }
+
+  async signUp(mailbox: Mailbox): Promise<void> {
+    await this.register()
     await this.open(await mailbox(this.email))
     await this.shows(/^Online$/)
   }

@@ -1,8 +1,11 @@
 import { readFileSync } from 'node:fs'
+import type { BrowserContextOptions } from 'playwright-core'
 import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { doubleTap, expectToFit, PHONE } from '../browser/phone.ts'
 import { connected } from '../client/connected.ts'
 import { freePort } from '../support/free-port.ts'
+import { hangingMailServer } from '../support/hanging-mail-server.ts'
 import { ChatUser, type Mailbox, PATIENCE } from './chat-user.ts'
 import { checkTypes, imitateSafari, newProject, start } from './project.ts'
 
@@ -17,7 +20,7 @@ const TIMEOUT = { timeout: 300_000 }
 const MESSAGES = '.message p'
 
 /** Starts a new chat, in which Ada has made a group, and Bob has signed up by her link and joined. */
-async function crew() {
+async function crew(bobsBrowser?: BrowserContextOptions) {
   const [dir, env] = [await newProject('chat'), { PORT: String(await freePort()) }]
   let app = await start(dir, env)
   const opened = new Set<string>()
@@ -32,7 +35,7 @@ async function crew() {
     return link
   }
   const ada = new ChatUser(await Browser.open(), 'Ada')
-  const bob = new ChatUser(await Browser.open(), 'Bob')
+  const bob = new ChatUser(await Browser.open(bobsBrowser), 'Bob')
   await ada.open(app.link)
   await ada.signUp(mailbox)
   const group = await ada.createGroup('Crew')
@@ -46,11 +49,13 @@ async function crew() {
   return {
     ...{ dir, ada, bob, group, invitation, mailbox },
     operator: connected(app.link, { token }),
+    link: app.link,
+    terminate: () => app.kill('SIGTERM'),
     stop: async () => {
       expect(app.output()).not.toMatch(/Warning|WARN|ERROR/)
       await app.kill()
     },
-    restart: async () => void (app = await start(dir, env)),
+    restart: async (more = {}) => void (app = await start(dir, { ...env, ...more })),
   }
 }
 
@@ -58,7 +63,7 @@ test(
   'in Chromium: two users sign up, chat through an outage, and delete their accounts',
   TIMEOUT,
   async () => {
-    const { dir, ada, bob, group, operator, stop, restart } = await crew()
+    const { dir, ada, bob, group, link, operator, stop, restart, terminate } = await crew()
     await checkTypes(dir)
     await bob.page.getByLabel('Message').fill('Hel')
     await ada.shows('Bob is typing…')
@@ -84,7 +89,13 @@ test(
     const bobsLink = bob.page.url()
     await bob.page.close()
 
-    await restart()
+    // A mail server that hangs holds up neither the sign-up, nor the other users, nor the stop at the end.
+    const smtp = await hangingMailServer()
+    await restart({ SMTP_URL: smtp.url })
+    const cy = new ChatUser(await Browser.open(), 'Cy')
+    await cy.open(link)
+    await cy.register()
+    await smtp.hangs
     await ada.page.reload()
     await ada.say('Arrived first')
     await ada.page.evaluate('location.hash = ""')
@@ -111,6 +122,7 @@ test(
     await expect.poll(left, PATIENCE).toBe(4)
     await ada.deleteAccount()
     await expect.poll(left, PATIENCE).toBe(0)
+    await terminate()
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
   },
 )
@@ -119,8 +131,7 @@ test(
   'in Chromium, on a phone: a user scrolls back, leaves, is removed with an unsent message, and resets a password',
   TIMEOUT,
   async () => {
-    const { ada, bob, group, invitation, mailbox, operator } = await crew()
-    await bob.page.setViewportSize({ width: 360, height: 700 })
+    const { ada, bob, group, invitation, link, mailbox, operator } = await crew(PHONE)
     await bob.page.getByLabel('All groups').click()
     const numbers = Array.from({ length: 450 }, (_, at) => String(at))
     const path = `groups/${group}/messages/*`
@@ -135,17 +146,19 @@ test(
       // The view must stay at the same message. At the top, it would load one window after the other.
       const { y } = (await bob.page.getByText(top, { exact: true }).boundingBox())!
       expect(y).toBeGreaterThan(0)
-      expect(y).toBeLessThan(700)
+      expect(y).toBeLessThan(PHONE.viewport.height)
       top = String(first)
     }
     await bob.shows('This is the start of the group.')
     await bob.say('w'.repeat(300))
     await bob.texts(MESSAGES).toEqual([...numbers, 'w'.repeat(300)])
-    expect(await bob.page.evaluate('document.querySelector(".history").scrollWidth')).toBe(360)
+    expect(await bob.page.evaluate('document.querySelector(".history").scrollWidth')).toBe(
+      PHONE.viewport.width,
+    )
 
     await ada.press('Members')
     await ada.press('Leave group')
-    await ada.shows('only owner')
+    await ada.shows('You cannot leave the group as the only owner')
     await ada.press('Close')
     await bob.press('Members')
     await bob.press('Leave group')
@@ -155,7 +168,8 @@ test(
     await expect
       .poll(() => bob.browser.failures.splice(0), PATIENCE)
       .toEqual(['This link is no longer valid. Ask for a new one.'])
-    await bob.open(await ada.inviteLink())
+    const newInvitation = await ada.inviteLink()
+    await bob.open(newInvitation)
     await bob.press('Join')
     await bob.shows('449')
     await expect.poll(() => bob.stored(), PATIENCE).toContain('www')
@@ -163,8 +177,8 @@ test(
 
     await bob.browser.context.setOffline(true)
     await bob.page.reload()
-    await bob.write('My last words')
-    await bob.shows('Offline, 1 to send')
+    for (const text of ['My last words', 'My best words']) await bob.write(text)
+    await bob.shows('Offline, 2 to send')
     await ada.press('Members')
     await ada.press('Remove')
     await ada.texts('.members b').toEqual(['Ada'])
@@ -172,20 +186,55 @@ test(
     await bob.shows('Not sent, since you are not in its group: My last words')
     await bob.shows('Start a group')
     await expect.poll(() => bob.stored(), PATIENCE).not.toContain('www')
+    await bob.texts('.notices q').toHaveLength(2)
+    await expectToFit(bob.page)
+    await doubleTap(bob.page.getByText('Discard').first(), () =>
+      bob.texts('.notices q').toHaveLength(1),
+    )
+    await bob.press('+ New group')
+    await bob.page.getByLabel('Name of the group').fill('  ')
+    await bob.press('Create')
+    await expectToFit(bob.page)
+    expect(await bob.page.locator('input:invalid').count()).toBe(1)
+    await bob.press('Close')
+    await bob.texts('.notices q').toEqual(['My best words'])
     await bob.press('Discard')
     await bob.texts('.notices q').toEqual([])
 
+    await bob.open(newInvitation)
+    await bob.shows('You are invited')
     await bob.press('Account')
     await bob.press('Sign out')
+    await bob.shows('Forgot password?')
+    await bob.texts('.card p').toEqual([])
     await bob.press('Forgot password?')
     await bob.page.getByLabel('E-mail').fill(bob.email)
     await bob.press('Send a link')
     await bob.open(await mailbox(bob.email))
     await bob.page.getByLabel('Password').fill('another password')
     await bob.press('Save')
+    const saved = ['Your password is saved. Sign in with it.']
+    await bob.texts('[role=alert]').toEqual(saved)
     await bob.signIn('another password')
     await bob.shows(/^Online$/)
+    await bob.texts('.notices p').toEqual([])
     expect(bob.page.url()).not.toContain('token')
+
+    // Cy signs up in one browser, and opens the mail in another.
+    await bob.press('Account')
+    await bob.press('Sign out')
+    await bob.shows('Forgot password?')
+    const cy = new ChatUser(await Browser.open(PHONE), 'Cy')
+    await cy.open(link)
+    await cy.register()
+    const cyElsewhere = new ChatUser(bob.browser, 'Cy')
+    await cyElsewhere.open(await mailbox(cy.email))
+    await cyElsewhere.page.getByLabel('Password').fill('a third password')
+    await cyElsewhere.press('Save')
+    await cyElsewhere.texts('[role=alert]').toEqual(saved)
+    await expectToFit(cyElsewhere.page)
+    await cyElsewhere.signIn('a third password')
+    await cyElsewhere.shows(/^Online$/)
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
   },
 )

@@ -1,4 +1,5 @@
 import { type CSSProperties, type FormEvent, type ReactNode, useState } from 'react'
+import { MAX_NAME } from './messages.ts'
 
 /** Each user and group keeps one colour. */
 export function hueOf(id: string) {
@@ -41,6 +42,23 @@ export function Form({ button, danger, submit, children }: FormProps) {
         {button}
       </button>
     </form>
+  )
+}
+
+/** `required` alone would accept a name of only spaces. */
+export function NameInput({ label, autoComplete }: { label: string; autoComplete: string }) {
+  return (
+    <label>
+      {label}
+      <input
+        name="name"
+        autoComplete={autoComplete}
+        maxLength={MAX_NAME}
+        pattern=".*\S.*"
+        title="Enter a name"
+        required
+      />
+    </label>
   )
 }
 

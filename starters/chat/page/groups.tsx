@@ -1,7 +1,6 @@
 import { useState } from 'react'
 import { useSync } from 'skerry/react'
-import { Avatar, Dialog, Form } from './controls.tsx'
-import { MAX_NAME } from './messages.ts'
+import { Avatar, Dialog, Form, NameInput } from './controls.tsx'
 import { account, ask, auth, report, useSession } from './session.ts'
 import { Password } from './sign-in.tsx'
 import { useGroup } from './use-group.ts'
@@ -68,9 +67,7 @@ function NewGroup({ onClose }: { onClose(): void }) {
   return (
     <Dialog title="New group" onClose={onClose}>
       <Form button="Create" submit={submit}>
-        <label>
-          Name of the group <input name="name" autoComplete="off" maxLength={MAX_NAME} required />
-        </label>
+        <NameInput label="Name of the group" autoComplete="off" />
       </Form>
     </Dialog>
   )

@@ -1,5 +1,6 @@
 // The page's address: `#GROUP` is the open group, `#join=CODE` an invitation, and `?token=` a link from a mail.
 import { useSyncExternalStore } from 'react'
+import { account } from './session.ts'
 
 export const mailLink = Object.fromEntries(new URLSearchParams(location.search))
 history.replaceState(null, '', `/${location.hash}`)
@@ -11,13 +12,24 @@ export const inviteLink = (code: string) => `${location.origin}/#join=${code}`
 function saveInvitation() {
   if (!location.hash.startsWith('#join=')) return
   localStorage.invitation = location.hash.slice('#join='.length)
+  delete localStorage.invitee
   history.replaceState(null, '', '/')
+  bindInvitation()
 }
 saveInvitation()
 addEventListener('hashchange', saveInvitation)
 
+/** An invitation belongs to the first user who is signed in with it, and does not pass to the next. */
+function bindInvitation() {
+  const { status, user } = account.state
+  if (localStorage.invitation && status === 'signed-in') localStorage.invitee ??= user.id
+  if (localStorage.invitee && localStorage.invitee !== user?.id) forgetInvitation()
+}
+account.subscribe(bindInvitation)
+
 export function forgetInvitation() {
   delete localStorage.invitation
+  delete localStorage.invitee
   dispatchEvent(new Event('storage'))
 }
 

@@ -13,7 +13,9 @@ function App() {
   const [token, setToken] = useState(mailLink.token)
   if (token) return <NewPassword token={token} onDone={() => setToken('')} />
   if (state.status === 'loading') return null
-  if (state.status !== 'signed-in') return <SignIn hasExpired={state.status === 'expired'} />
+  if (state.status === 'expired')
+    return <SignIn notice="Your session has ended. Your messages stay on this device." />
+  if (state.status !== 'signed-in') return <SignIn />
   return (
     <Session value={state} key={state.user.id}>
       <Chat />

@@ -88,6 +88,9 @@ function Refused({ write, error }: RefusedWrite) {
   const { roles } = useSync({ sync })
   const hasLeft = roles && !roles.includes(`member:${write.path.split('/')[1]}`)
   const reason = hasLeft ? 'you are not in its group' : error.message
+  // Without a question, a double tap would also discard the next message, which moves under the finger.
+  const discard = () =>
+    confirm('Discard this change for good?') && sync.dismiss(write.path, 'refused').catch(report)
   return (
     <p role="alert">
       {write.kind === 'delete' ? (
@@ -98,7 +101,7 @@ function Refused({ write, error }: RefusedWrite) {
         </span>
       )}
       <button onClick={() => sync.retry(write.path).catch(report)}>Try again</button>
-      <button onClick={() => sync.dismiss(write.path, 'refused').catch(report)}>Discard</button>
+      <button onClick={discard}>Discard</button>
     </p>
   )
 }

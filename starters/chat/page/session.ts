@@ -30,8 +30,10 @@ type Answer<Data> = { data: Data | null; error: { message?: string; code?: strin
 export async function ask<Data>(call: Promise<Answer<Data>>): Promise<Data> {
   const unreached = 'The server is out of reach. Try again when you are online.'
   const { data, error } = await call.catch((cause) => Promise.reject(Error(unreached, { cause })))
-  if (error) throw new Error(error.message || unreached, { cause: error.code })
-  return data!
+  if (!error) return data!
+  // Better Auth calls a group an organization.
+  const message = error.message?.replace('organization', 'group').replace('Organization', 'Group')
+  throw new Error(message || unreached, { cause: error.code })
 }
 
 /** A refused write is held on the device, and has a notice. */

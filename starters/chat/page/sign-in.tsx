@@ -1,25 +1,25 @@
 import { type ReactNode, useState } from 'react'
-import { Form } from './controls.tsx'
+import { Form, NameInput } from './controls.tsx'
 import { mailLink, useInvitation } from './links.ts'
-import { MAX_NAME } from './messages.ts'
 import { account, ask, auth } from './session.ts'
 
 const TITLES = { signIn: 'Sign in', signUp: 'Sign up', reset: 'Reset your password' }
 
 type Mode = keyof typeof TITLES
 
-export function SignIn({ hasExpired }: { hasExpired: boolean }) {
+export function SignIn({ notice, onDone }: { notice?: string; onDone?(): void }) {
   const invitation = useInvitation()
   const [mode, setMode] = useState<Mode>('signIn')
   const [mailedTo, setMailedTo] = useState('')
 
   async function submit({ name, email, password }: Record<string, string>) {
-    if (mode === 'signUp') await ask(auth.signUp.email({ name, email, password }))
+    if (mode === 'signUp') await ask(auth.signUp.email({ name: name.trim(), email, password }))
     else if (mode === 'reset') await ask(auth.requestPasswordReset({ email, redirectTo: '/' }))
     else {
       try {
         await ask(auth.signIn.email({ email, password }))
-        return await account.refresh()
+        await account.refresh()
+        return onDone?.()
       } catch (error) {
         // An address that is not verified gets its link again.
         if ((error as Error).cause !== 'EMAIL_NOT_VERIFIED') throw error
@@ -48,15 +48,11 @@ export function SignIn({ hasExpired }: { hasExpired: boolean }) {
     )
   return (
     <Card title={TITLES[mode]}>
-      {hasExpired && <p role="alert">Your session has ended. Your messages stay on this device.</p>}
+      {notice && mode === 'signIn' && <p role="alert">{notice}</p>}
       {mailLink.error && <p role="alert">That link has expired. Ask for a new one.</p>}
       {invitation && <p>You are invited to a group. Sign in or sign up to join it.</p>}
       <Form key={mode} button={mode === 'reset' ? 'Send a link' : TITLES[mode]} submit={submit}>
-        {mode === 'signUp' && (
-          <label>
-            Your name <input name="name" autoComplete="name" maxLength={MAX_NAME} required />
-          </label>
-        )}
+        {mode === 'signUp' && <NameInput label="Your name" autoComplete="name" />}
         <label>
           E-mail <input name="email" type="email" autoComplete="email" required />
         </label>
@@ -72,11 +68,14 @@ export function SignIn({ hasExpired }: { hasExpired: boolean }) {
 
 /** A reset link leads here. So does a verification in another browser, since a stranger may have chosen the first password. */
 export function NewPassword({ token, onDone }: { token: string; onDone(): void }) {
+  const [isSaved, setSaved] = useState(false)
   async function submit({ password }: Record<string, string>) {
     await ask(auth.resetPassword({ token, newPassword: password }))
     await account.refresh()
-    onDone()
+    setSaved(true)
   }
+  // A new password ends all sessions, also the one that a verification has just begun.
+  if (isSaved) return <SignIn notice="Your password is saved. Sign in with it." onDone={onDone} />
   return (
     <Card title="Choose a password">
       <p>You then sign in with it.</p>

@@ -7,6 +7,7 @@ import { SMTPServer } from 'smtp-server'
 import { expect, onTestFinished, test } from 'vitest'
 import { MailFailures } from '../../../src/features/accounts/server/mail-failures.ts'
 import { freePort } from '../../support/free-port.ts'
+import { hangingMailServer } from '../../support/hanging-mail-server.ts'
 import { findingsOf, PASSWORD, signUp, startApp, Visitor } from './scene.ts'
 
 const OUTAGE = 'the connection to the mail server has failed'
@@ -109,6 +110,14 @@ test('each function that sends mail raises the finding, and ends it', async () =
       expect((await findingsOf(app)).includes(OUTAGE), route).toBe(isDown)
     }
   }
+})
+
+test('a mail server that hangs raises the finding once the mail times out', async () => {
+  const { url } = await hangingMailServer()
+  const sendVerificationEmail = async () => void (await send(`${url}?socketTimeout=100`))
+  const app = await startApp({ emailVerification: { sendVerificationEmail } })
+  await new Visitor(app, 'ada').register()
+  expect(await findingsOf(app)).toContain(OUTAGE)
 })
 
 test.each(['links', 'codes'])(
