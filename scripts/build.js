@@ -14,6 +14,7 @@ import { dirname, join } from 'node:path'
 
 const INPUTS = ['src', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json']
 const STAMP = 'node_modules/.cache/build'
+const BUNDLED_LICENCES = ['countries-list/LICENSE', 'jsonc-parser/LICENSE.md']
 
 const FOR_NODE = {
   format: 'esm',
@@ -81,6 +82,8 @@ async function bundlePackage(build) {
     chunkNames: 'bundle/parts/[name]-[hash]',
     bundle: true,
     splitting: true,
+    // Bundlers can't follow the CommonJS build of jsonc-parser. So its modules go in here, and users can bundle Skerry.
+    mainFields: ['module', 'main'],
     external: [
       'skerry',
       ...Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }),
@@ -89,8 +92,11 @@ async function bundlePackage(build) {
   })
   // No part is imported for its side effects, and a user's bundler warns of each such import.
   write(outputFiles, (text) => text.replace(/^import "\.[^"]+";$/gm, ''))
-  const licence = readFileSync('node_modules/countries-list/LICENSE', 'utf8')
-  writeFileSync('dist/NOTICE', `The demo includes the package countries-list.\n\n${licence}`)
+  const notices = BUNDLED_LICENCES.map((path) => {
+    const licence = readFileSync(join('node_modules', path), 'utf8')
+    return `Skerry includes the package ${dirname(path)}.\n\n${licence}`
+  })
+  writeFileSync('dist/NOTICE', notices.join('\n'))
 }
 
 /** Compiles each source by itself, for tests that import it; see `test/support/built.ts`. These files are not shipped. */

@@ -131,8 +131,8 @@ test('what is published imports only packages it depends on', () => {
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')
       if (/^(node:|#)/.test(name) || dependency in dependencies) continue
       if (dependency in optionalDependencies || dependency in peerDependencies) continue
-      // The build bundles the demo's data.
-      if (dependency === 'countries-list') continue
+      // The build bundles these.
+      if (['countries-list', 'jsonc-parser'].includes(dependency)) continue
       missing.push(`${path} imports ${name}, which is not in "dependencies"`)
     }
   }

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { directory } from './directory.ts'
 
-const PROGRAM = `import { createServer } from './src/index.ts'
+const PROGRAM = `import { createServer } from './dist/src/index.js'
 createServer({ data: 'data', port: 0 }).then(async (server) => {
   await server.listen()
   await server.state.set('sales/1', 12)
