@@ -23,6 +23,7 @@ export interface Operation {
   isRefused: boolean
   /** True while the call has failed for its user, and waits for a retry without its guess. */
   isHeld: boolean
+  wasHeld: boolean
   /** True once the device has stored an error for it, so that later operations may go on. */
   hasHadError: boolean
   hasTakenEffect: boolean
@@ -76,6 +77,7 @@ export class Ledger {
       heldBases: [],
       isRefused: false,
       isHeld: false,
+      wasHeld: false,
       hasHadError: false,
       hasTakenEffect: false,
       reasons: new Set(),
@@ -92,6 +94,7 @@ export class Ledger {
       if (row.includes('SKERRY_ACTION_REFUSED')) operation.isRefused = true
       const hasError = row.includes('"error":')
       operation.isHeld = hasError && row.includes('"hasFailed":true')
+      operation.wasHeld ||= operation.isHeld
       operation.hasHadError ||= hasError
       if (operation.place !== undefined) continue
       // The device has given up on the guess.

@@ -10,17 +10,19 @@ interface Lists {
   readonly user: string
   readonly refused: readonly RefusedWrite[]
   readonly overruled: readonly OverruledWrite[]
+  /** True if the node has dated some of the device's writes by a wrong clock. */
+  readonly wasMisdated: boolean
 }
 
 /** Checks that each operation that a device has queued has taken effect, or is listed there with a true reason. */
 export function checkOutcomes(
   world: World,
-  { user, refused, overruled }: Lists,
+  { user, refused, overruled, wasMisdated }: Lists,
   all: readonly Operation[],
   model: Model,
 ): void {
   for (const operation of all.filter((each) => each.user === user && each.place !== undefined)) {
-    const { name, args, hasTakenEffect } = operation
+    const { name, args, hasTakenEffect, wasHeld } = operation
     const what = `${name} ${args.ticket}`
     const listsIt = ({ write }: { write: PendingWrite }) =>
       JSON.stringify(write.data).includes(args.ticket)
@@ -31,8 +33,10 @@ export function checkOutcomes(
       world.fail('order', `${what} is stored after a later operation of its tab`)
     const error = refused.find(listsIt)?.error
     if (error !== undefined) {
+      // A held write keeps a wrong date, by which it may seem to build on a later call.
+      const mayShare = wasMisdated && wasHeld && error.reason === 'built-on-action'
       if (hasTakenEffect) world.fail('once', `${what} took effect, but has ${error.code}`)
-      else if (!isJustified(operation, error, model))
+      else if (!mayShare && !isJustified(operation, error, model))
         world.fail('reason', `${what} stays with ${JSON.stringify(error)}`)
     } else if (name !== 'edit') {
       if (!hasTakenEffect) world.fail('once', `${what} is lost`)
@@ -40,7 +44,8 @@ export function checkOutcomes(
     } else if (!hasTakenEffect && model.bookings.has(args.id)) {
       // Only edits of bookings that remain count, since a cancellation removes the traces of an edit.
       if (!overruled.some(listsIt)) world.fail('once', `${what} is lost`)
-      else if (!all.some((other) => competes(other, operation)))
+      // An earlier edit may have been dated after its call's effects while this one was held.
+      else if (!wasHeld && !all.some((other) => competes(other, operation)))
         world.fail('later', `${what} is overruled, though only its own device has written before`)
     }
   }

@@ -48,6 +48,9 @@ const DELIVERY_MS = HOUR_MS / 2
 /** The time for which several calls of a hanging action may hold up an outbox. Each alone has 10 s. */
 const HANG_MS = 40_000
 
+/** An error of a clock that nodes tolerate. */
+const DRIFT_MS = 3000
+
 /** Simulates a rental whose clerks call actions through outages, kills, wrong clocks and deployments. */
 class Rental {
   readonly #world: World
@@ -63,7 +66,8 @@ class Rental {
   #release = FIRST
   #env: Env | undefined
   #isStocked = false
-  #isMisdated = false
+  /** True once the node of the devices has had a clock that was wrong by minutes. */
+  #wasMisdated = false
   /** The users who lose the answer to their next delivery. */
   readonly #unlucky = new Set<string>()
 
@@ -240,18 +244,18 @@ class Rental {
     for (const { network } of till.tabs) network.cut(outageMs)
   }
 
-  /** Gives a node a wrong clock for a while. One at a time, since two that err alike confirm each other. */
-  #misdate({ name, plan: { clock } }: Node): void {
+  /** Gives a node a wrong clock for a while. That of a follower's leader stays about right, as the manual demands. */
+  #misdate(node: Node): void {
     const world = this.#world
-    if (this.#isMisdated) return
-    this.#isMisdated = true
-    const byMs = world.random.pick([-600_000, -3000, 3000, 600_000])
-    world.note(`the clock of ${name} steps by ${byMs} ms`)
+    const { clock } = node.plan
+    const isShop = node === this.#shop.node
+    const isLeader = isShop && this.#cluster.nodes.length > 1
+    const errorMs = isLeader ? DRIFT_MS : world.random.pick([DRIFT_MS, 600_000])
+    const byMs = world.random.pick([-errorMs, errorMs])
+    this.#wasMisdated ||= isShop && errorMs > DRIFT_MS
+    world.note(`the clock of ${node.name} steps by ${byMs} ms`)
     clock.step(byMs)
-    world.at(world.random.within([500, 10_000]), '', () => {
-      clock.step(-byMs)
-      this.#isMisdated = false
-    })
+    world.at(world.random.within([500, 10_000]), '', () => clock.step(-byMs))
   }
 
   /** Checks that calls of an action that hangs on the node don't hold up the call after them for long. */
@@ -309,7 +313,8 @@ class Rental {
       const fuel = (await this.#resultOf(client.get(FUEL)))?.data
       // Writes that still fail are pending during each try.
       await this.#until(`${process.name} does not deliver`, () => client.sync.state.pending === 0)
-      checkOutcomes(world, { ...client.sync.state, user: clerk.user }, this.#ledger.all, model)
+      const lists = { ...client.sync.state, user: clerk.user, wasMisdated: this.#wasMisdated }
+      checkOutcomes(world, lists, this.#ledger.all, model)
       checkShown(world, process.name, { bookings: clerk.screenOf(tab), fuel }, model)
       this.#prizes.check(clerk.user, client.sync.state.refused, this.#shop.node.disk)
       this.#cans.check(clerk.user, client.sync.state.overruled, this.#shop.node.disk)
