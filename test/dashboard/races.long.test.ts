@@ -113,3 +113,22 @@ test('in Chromium: an entry is stored once, however often it is sent after a los
   await expect.poll(() => dashboard.value.innerText()).toBe('4')
   expect((await stored()).sort()).toEqual([1, 2, 3, 4])
 })
+
+test('in Chromium: the index of a push sorts by time among those of the node', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  const dashboard = await visitor.visit(url, 'data')
+  await dashboard.button('New…').click()
+  await dashboard.page.getByLabel('Path').fill('orders/*')
+  const earlier = await state.push('orders/*', 1)
+  await dashboard.button('Push').click()
+  await dashboard.value.waitFor()
+  const [pushed] = await state.list('orders/*')
+  const later = await state.push('orders/*', 2)
+  expect(pushed!.index).toMatch(/^[0-9a-f]{24}$/)
+  expect([later.index, pushed!.index, earlier.index].sort()).toEqual([
+    earlier.index,
+    pushed!.index,
+    later.index,
+  ])
+})

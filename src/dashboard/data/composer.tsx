@@ -23,20 +23,14 @@ const INITIAL_TEXT = '{}'
 
 const KEY_REUSED = 'SKERRY_IDEMPOTENCY_KEY_REUSED'
 
-/** A form that creates an entry. If its path ends in `*`, the node generates the last segment. */
+/** A form that creates an entry. If its path ends in `*`, the last segment is generated. */
 export function Composer({ session, path: first, done }: ComposerProps) {
   const { draft, isChanged, change, drop } = useDraft<NewDraft>(
     NEW_ENTRY,
-    () => ({
-      path: first,
-      text: INITIAL_TEXT,
-      base: null,
-      unfinished: [],
-      idempotencyKey: newKey(),
-    }),
+    () => ({ path: first, text: INITIAL_TEXT, base: null, unfinished: [] }),
     ({ path, text }) => path !== first || text !== INITIAL_TEXT,
   )
-  const { path, text, idempotencyKey } = draft
+  const { path, text } = draft
   const unfinished = new UnfinishedInputs(draft.unfinished, (all) => change({ unfinished: all }))
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
@@ -57,12 +51,16 @@ export function Composer({ session, path: first, done }: ComposerProps) {
     if (busy) return
     setBusy(true)
     setError(undefined)
+    const id = draft.id ?? createId()
+    change({ id })
+    // The node's own index for a push with an idempotency key would not sort by time.
+    const target = path.replace(/(^|\/)\*$/, `$1${id}`)
     try {
-      const index = await write(session, path, text, { idempotencyKey })
-      leave(pushes ? path.slice(0, -1) + index : path)
+      await write(session, target, text, { idempotencyKey: id })
+      leave(target)
     } catch (thrown) {
       const error = requestErrorOf(thrown)
-      if (error.code === KEY_REUSED) change({ idempotencyKey: newKey() })
+      if (error.code === KEY_REUSED) change({ id: undefined })
       setError(error)
       setBusy(false)
     }
@@ -120,9 +118,11 @@ function StoredEarlier() {
   )
 }
 
-function newKey(): string {
-  // `crypto.randomUUID` is missing on a page that is served over plain HTTP.
-  return crypto.getRandomValues(new Uint32Array(4)).join('-')
+/** Creates an id in the form of a node's indexes: the time in nanoseconds, then eight random digits. */
+function createId(): string {
+  const time = BigInt(Date.now()) * 1_000_000n
+  const [random] = crypto.getRandomValues(new Uint32Array(1))
+  return time.toString(16).padStart(16, '0') + random!.toString(16).padStart(8, '0')
 }
 
 interface PathFieldProps {

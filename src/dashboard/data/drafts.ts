@@ -17,8 +17,8 @@ export interface Draft {
 /** The draft of an entry that is yet to be created. */
 export interface NewDraft extends Draft {
   readonly path: string
-  /** Sent with each try, so that a try after a lost answer stores nothing twice. */
-  readonly idempotencyKey: string
+  /** The idempotency key and the index of a push. All tries share it, so that none stores the entry twice. */
+  readonly id?: string | undefined
 }
 
 export const NEW_ENTRY = ''

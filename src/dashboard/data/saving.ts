@@ -119,23 +119,17 @@ export function patch(
 }
 
 /**
- * Writes compact JSON to a path. For a glob such as `users/*`, the node creates a new path.
+ * Writes compact JSON to a path.
  * @param options.version the version that the path must still have; undefined if it must be empty
- * @returns the last segment of the entry's path
  * @throws RequestError
  */
-export async function write(
+export function write(
   session: Session,
   path: string,
   text: string,
   { version, idempotencyKey }: { version?: string | undefined; idempotencyKey?: string } = {},
-): Promise<string> {
+): Promise<Response> {
   const headers = new Headers({ 'content-type': 'application/json', ...conditionOn(version) })
   if (idempotencyKey !== undefined) headers.set('idempotency-key', idempotencyKey)
-  const response = await session.request(encodePath(path), {
-    method: 'POST',
-    headers,
-    body: compact(text),
-  })
-  return ((await response.json()) as { index: string }).index
+  return session.request(encodePath(path), { method: 'POST', headers, body: compact(text) })
 }
