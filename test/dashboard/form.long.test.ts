@@ -269,6 +269,37 @@ test("in Chromium: a stocktake asks before it replaces somebody else's", async (
   await page.unrouteAll({ behavior: 'ignoreErrors' })
 })
 
+test("in Chromium: somebody else's stocktake stands, and holds up no edit of another field", async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  await state.set('stock/lamp', { price: 10, left: 11 })
+  await state.add('stock/lamp', { left: -1 })
+  const data = async () => (await state.get('stock/lamp'))?.data
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  const { page, editor } = dashboard
+  await dashboard.button('Edit').click()
+  await field(dashboard, 'price').fill('12')
+  const heard = page.waitForResponse(/api=members/)
+  await state.patch('stock/lamp', { left: 30 })
+  await heard
+  await editor.getByText('now 30').waitFor()
+  let counted = 31
+  await page.route('**/stock/lamp', async (route) => {
+    if (route.request().method() === 'PATCH') await state.patch('stock/lamp', { left: counted })
+    await route.continue()
+  })
+  await save(dashboard)
+  expect(await data()).toEqual({ price: 12, left: 31 })
+
+  // A counter that is edited as JSON is a stocktake too.
+  counted = 32
+  await expect.poll(() => dashboard.value.innerText()).toContain('12')
+  await (await dashboard.editJson()).fill('{"price":12,"left":20}')
+  await dashboard.button('Save').click()
+  await editor.getByText('Somebody has just changed this entry').waitFor()
+  expect(await data()).toEqual({ price: 12, left: 32 })
+})
+
 test('in Chromium: a half-typed number or name stays in the draft, and keeps it from being saved', async (context) => {
   const visitor = await Visitor.open(context)
   const { url, state } = await builtNode({})

@@ -7,7 +7,7 @@ import { showFault } from './area.tsx'
 import { type Draft, useDraft } from './drafts.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 import type { VersionedEntry } from './watched.ts'
-import { type EntryFields, countersNotResetSince } from './fields.ts'
+import { type EntryFields, listUncontestedCounters } from './fields.ts'
 import { compare, includesNames, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
 import { saveEdit } from './saving.ts'
@@ -121,7 +121,7 @@ function standingOf(
   }
   const { before, mine } = withCurrentCounts(
     { before: base.data, theirs: entry.data, mine: text ?? base.data },
-    countersNotResetSince(base, members),
+    listUncontestedCounters(base, members, stocktakes),
     stocktakes,
   )
   const { differences } = compare(before, entry.data, before)

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { Count } from '../../features/dashboard/count.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
+import { includesNames } from './merge.ts'
 import type { Schema } from './schema.ts'
 import type { VersionedEntry } from './watched.ts'
 
@@ -17,13 +18,21 @@ export function fieldsAt(session: Session, path: string): Promise<EntryFields> {
   return session.json<EntryFields>(`?api=members&path=${encodeURIComponent(path)}`)
 }
 
-/** Lists the counters that only additions have changed since an earlier version of their entry. */
-export function countersNotResetSince(
+/**
+ * Lists the counters whose changes since a version need no question: all but those that both sides have reset.
+ * @param stocktakes the counters that the user resets
+ */
+export function listUncontestedCounters(
   { created, updated }: VersionedEntry,
   { counts }: EntryFields,
+  stocktakes: readonly (readonly string[])[],
 ) {
   const timestamp = updated > created ? updated : created
-  return counts.filter(({ assigned }) => BigInt(assigned) <= timestamp).map(({ names }) => names)
+  return counts
+    .filter(
+      ({ names, assigned }) => BigInt(assigned) <= timestamp || !includesNames(stocktakes, names),
+    )
+    .map(({ names }) => names)
 }
 
 /**

@@ -168,7 +168,7 @@ export function withField(
 /**
  * Updates the unedited counters to their stored values, so that saving an edit undoes no concurrent addition.
  * @param texts the entry when the edit began, as it is stored now, and as edited
- * @param counts the field path of each counter that nobody has reset meanwhile
+ * @param counts the field path of each counter, unless both sides have reset it
  * @param stocktakes the counters that were typed. They keep their value in `mine`, despite concurrent additions.
  * @returns `before` and `mine` with the stored values of those counters
  */

@@ -1,6 +1,6 @@
 import { compact } from '../json.ts'
 import { encodePath, entryChanged, RequestError, type Session } from '../session.ts'
-import { countersNotResetSince, fieldsAt } from './fields.ts'
+import { type EntryFields, fieldsAt, listUncontestedCounters } from './fields.ts'
 import {
   compare,
   jsonPatchOf,
@@ -54,7 +54,7 @@ export async function saveEdit(
 ): Promise<unknown> {
   // The editor learns of a new version before it learns whether that has reset a counter.
   if (stocktakes.length > 0 && seen && over && seen.version !== over.version) {
-    await assertOnlyAdditions(session, path, seen, over)
+    assertUncontested(seen, over, await fieldsAt(session, path), stocktakes)
   }
   const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
   const isInBoth = (names: readonly string[]) => fieldAt(after, names) && fieldAt(stored, names)
@@ -66,12 +66,13 @@ export async function saveEdit(
   }
   const entry = await entryAt(session, path)
   if (entry === null) throw entryChanged()
-  const counts = await assertOnlyAdditions(session, path, over, entry)
+  const members = await fieldsAt(session, path)
+  const edited = members.counts
+    .map(({ names }) => names)
+    .filter((names) => fieldAt(before, names) !== fieldAt(after, names))
+  assertUncontested(over, entry, members, edited)
   // The next addition would fail a version check again. So test only the edited fields, and no counter.
-  const set = counts.filter(
-    (names) => isInBoth(names) && fieldAt(stored, names) !== fieldAt(after, names),
-  )
-  const body = jsonPatchOf(without(before, set), after, true)
+  const body = jsonPatchOf(without(before, edited.filter(isInBoth)), after, true)
   if (body === undefined) throw entryChanged()
   const asked = { method: 'PATCH', headers: { 'content-type': JSON_PATCH }, body }
   return session.request(encodePath(path), asked).catch((error: unknown) => {
@@ -85,20 +86,18 @@ function without(data: string, fields: readonly (readonly string[])[]): string {
 }
 
 /**
- * Checks that two versions of an entry differ only by additions, and returns the counters that were not reset.
+ * Checks that two versions of an entry differ only in counters, and in the user's `stocktakes` only by additions.
  * @throws RequestError
  */
-async function assertOnlyAdditions(
-  session: Session,
-  path: string,
+function assertUncontested(
   earlier: VersionedEntry,
   later: VersionedEntry,
-) {
-  const counts = countersNotResetSince(earlier, await fieldsAt(session, path))
+  members: EntryFields,
+  stocktakes: Edit['stocktakes'],
+): void {
   const texts = { before: earlier.data, theirs: later.data, mine: earlier.data }
-  const { before } = withCurrentCounts(texts, counts)
+  const { before } = withCurrentCounts(texts, listUncontestedCounters(earlier, members, stocktakes))
   if (compare(before, later.data, before).differences.length > 0) throw entryChanged()
-  return counts
 }
 
 function isOvertaken(error: unknown): boolean {
