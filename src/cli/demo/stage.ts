@@ -10,6 +10,7 @@ import { NodeProcess } from './node.ts'
 import { LinkProxy } from '../../testing/proxy.ts'
 import { Screen } from './screen.ts'
 import { Story } from './story.ts'
+import { isInBackground } from './terminal.ts'
 
 export interface DemoFlags {
   readonly once?: true
@@ -108,8 +109,18 @@ export class Demo {
   /** Cuts and heals the link in turn, at each line of input. The demo goes on if the input ends. */
   #offerToCut(proxy: LinkProxy): void {
     let isCut = false
+    if (isInBackground()) {
+      this.#screen.line('Start the demo in the foreground to cut the link yourself.')
+      return
+    }
+    const input = createInterface({ input: process.stdin })
+    this.#input = input
+    // After Ctrl-Z, the demo may go on in the background.
+    const continued = (): void => void (isInBackground() ? input.pause() : input.resume())
+    process.on('SIGCONT', continued)
+    input.on('close', () => process.off('SIGCONT', continued))
     this.#screen.line('Press Enter here to cut the leader off again, and watch it there.')
-    this.#input = createInterface({ input: process.stdin }).on('line', () => {
+    input.on('line', () => {
       isCut = !isCut
       if (isCut) {
         proxy.cut()
