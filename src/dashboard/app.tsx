@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { Verdict } from '../features/status/verdict.ts'
 import { Access, SignIn } from './access.tsx'
 import { QuickSearch } from './data/controls.tsx'
@@ -12,7 +12,7 @@ import { shortIds } from './ids.ts'
 import { OnDemand } from './on-demand.tsx'
 import { Overview } from './overview/overview.tsx'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
-import { type Route, useRoute } from './route.ts'
+import { clearRoute, type Route, useRoute } from './route.ts'
 import { type Loaded, usePolled } from './poll.ts'
 import {
   type CallerPermissions,
@@ -49,6 +49,9 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
   const { permissions: rights, refusal } = usePolledPermissions(session)
   const loaded = usePolled(useStatusLoader(session, rights.mayAny('monitor')), STATUS_INTERVAL_MS)
   const place = useRoute()
+  const isSignedIn = session.token !== undefined && rights.answer !== undefined
+  // When the session ends, the user's search and open path must not pass to the next user of the tab.
+  useLayoutEffect(() => (isSignedIn ? clearRoute : undefined), [isSignedIn])
   useRecovery(loaded.error !== undefined)
   const status = loaded.value?.status
   const verdict = useVerdict(status)

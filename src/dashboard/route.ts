@@ -65,6 +65,12 @@ export function go(place: Route, replace = false): void {
   dispatchEvent(new HashChangeEvent('hashchange'))
 }
 
+/** Removes all but the tab from the navigation state. */
+export function clearRoute(): void {
+  const { tab } = placeOf(location.hash)
+  go({ ...placeOf(''), tab }, true)
+}
+
 export function useRoute(): Route {
   const [place, setPlace] = useState(() => placeOf(location.hash))
   useEffect(() => {

@@ -282,6 +282,7 @@ test(
     await password.fill(passwordOf('boss'))
     await password.press('Enter')
     await dashboard.page.getByText('as boss').waitFor()
+    await dashboard.open('closed/a')
     await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
     expect(asked.filter((address) => /wrong|password|guest-|admin-/.test(address))).toEqual([])
     expect(asked.some((address) => address.startsWith('ws:'))).toBe(true)

@@ -183,12 +183,16 @@ test('a draft waits for its user after their session has ended, and no other use
   const visitor = await Visitor.open(context)
   const { url, api } = await officeOf({ mia: 'operator', sam: 'cashier' })
   await visitor.context.clock.install()
-  const dashboard = await visitor.visit(url, 'data?open=sales/1')
+  const dashboard = await visitor.visit(url, 'data?filter=total&open=sales/1')
   const { page } = dashboard
+  const expectNoSearchOrPath = () => expect.poll(() => new URL(page.url()).hash).toBe('#data')
   const expectNoDraftForSam = async () => {
+    await expectNoSearchOrPath()
     await signIn(page, 'sam')
     await expect.poll(() => dashboard.keys.count()).toBe(1)
     expect(await page.getByText('Not saved').count()).toBe(0)
+    expect(await page.getByRole('searchbox').inputValue()).toBe('')
+    await dashboard.open('sales/1')
     await dashboard.button('Edit').click()
     expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('1')
   }
@@ -199,7 +203,10 @@ test('a draft waits for its user after their session has ended, and no other use
   await expectNoDraftForSam()
 
   await dashboard.button('Sign out').click()
+  await expectNoSearchOrPath()
   await signIn(page, 'mia')
+  await dashboard.shows('Not saved')
+  await dashboard.open('sales/1')
   expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('77')
   await api.call('DELETE', 'people/mia')
   await dashboard.shows('Your session has ended')
