@@ -71,48 +71,54 @@ test('in Chromium: an entry whose read has failed is not called live, and is rea
   await expect.poll(() => state.get('stock/lamp')).toMatchObject({ data: { price: 3 } })
 })
 
-test('in Chromium: an entry is stored once, however often it is sent after a lost answer', async (context) => {
-  const visitor = await Visitor.open(context)
-  const { url, state } = await builtNode({})
-  const dashboard = await visitor.visit(url, 'data')
-  const { page } = dashboard
-  const json = page.getByRole('textbox', { name: 'JSON' })
-  const sendAndLoseAnswer = async (path: string, text: string, button: string) => {
-    await dashboard.button('New…').click()
-    await page.getByLabel('Path').fill(path)
-    await dashboard.button('JSON').click()
-    await json.fill(text)
-    await page.route(`${url}/orders/**`, async (route) => {
-      await route.fetch()
-      await route.abort()
-    })
-    await dashboard.button(button).click()
-    await dashboard.shows('Not known to be done')
-    await page.unrouteAll()
-  }
-  const stored = async () => (await state.list('orders/*')).map(({ data }) => data)
+test.for([
+  ['an entry', {}],
+  ['the call of an action', { actions: { 'orders/*': { run: () => [] } } }],
+] as const)(
+  'in Chromium: %s is stored once, however often it is sent after a lost answer',
+  async ([, options], context) => {
+    const visitor = await Visitor.open(context)
+    const { url, state } = await builtNode(options)
+    const dashboard = await visitor.visit(url, 'data')
+    const { page } = dashboard
+    const json = page.getByRole('textbox', { name: 'JSON' })
+    const sendAndLoseAnswer = async (path: string, text: string, button: string) => {
+      await dashboard.button('New…').click()
+      await page.getByLabel('Path').fill(path)
+      await dashboard.button('JSON').click()
+      await json.fill(text)
+      await page.route(`${url}/orders/**`, async (route) => {
+        await route.fetch()
+        await route.abort()
+      })
+      await dashboard.button(button).click()
+      await dashboard.shows('Not known to be done')
+      await page.unrouteAll()
+    }
+    const stored = async () => (await state.list('orders/*')).map(({ data }) => data)
 
-  await sendAndLoseAnswer('orders/*', '1', 'Push')
-  // The user looks elsewhere first.
-  await dashboard.open('other')
-  await dashboard.button('New entry').click()
-  await dashboard.button('Push').click()
-  await expect.poll(() => dashboard.value.innerText()).toBe('1')
-  expect(await stored()).toEqual([1])
+    await sendAndLoseAnswer('orders/*', '1', 'Push')
+    // The user looks elsewhere first.
+    await dashboard.open('other')
+    await dashboard.button('New entry').click()
+    await dashboard.button('Push').click()
+    await expect.poll(() => dashboard.value.innerText()).toBe('1')
+    expect(await stored()).toEqual([1])
 
-  await sendAndLoseAnswer('orders/*', '2', 'Push')
-  await json.fill('3')
-  await dashboard.button('Push').click()
-  await dashboard.shows('Your earlier try was stored')
-  expect(await stored()).toHaveLength(2)
-  await dashboard.button('Push').click()
-  await expect.poll(() => dashboard.value.innerText()).toBe('3')
+    await sendAndLoseAnswer('orders/*', '2', 'Push')
+    await json.fill('3')
+    await dashboard.button('Push').click()
+    await dashboard.shows('Your earlier try was stored')
+    expect(await stored()).toHaveLength(2)
+    await dashboard.button('Push').click()
+    await expect.poll(() => dashboard.value.innerText()).toBe('3')
 
-  await sendAndLoseAnswer('orders/named', '4', 'Create')
-  await dashboard.button('Create').click()
-  await expect.poll(() => dashboard.value.innerText()).toBe('4')
-  expect((await stored()).sort()).toEqual([1, 2, 3, 4])
-})
+    await sendAndLoseAnswer('orders/named/1', '4', 'Create')
+    await dashboard.button('Create').click()
+    await expect.poll(() => dashboard.value.innerText()).toBe('4')
+    expect((await stored()).sort()).toEqual([1, 2, 3])
+  },
+)
 
 test('in Chromium: the index of a push sorts by time among those of the node', async (context) => {
   const visitor = await Visitor.open(context)

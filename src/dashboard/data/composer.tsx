@@ -7,7 +7,7 @@ import { Leaving } from './editor.tsx'
 import { faultOf } from '../../core/json-syntax.ts'
 import { useFields } from './fields.ts'
 import { useValidity } from './inputs.tsx'
-import { write } from './saving.ts'
+import { create } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
 import { UnfinishedInputs } from './unfinished.ts'
 
@@ -20,8 +20,6 @@ export interface ComposerProps {
 }
 
 const INITIAL_TEXT = '{}'
-
-const KEY_REUSED = 'SKERRY_IDEMPOTENCY_KEY_REUSED'
 
 /** A form that creates an entry. If its path ends in `*`, the last segment is generated. */
 export function Composer({ session, path: first, done }: ComposerProps) {
@@ -53,14 +51,11 @@ export function Composer({ session, path: first, done }: ComposerProps) {
     setError(undefined)
     const id = draft.id ?? createId()
     change({ id })
-    // The node's own index for a push with an idempotency key would not sort by time.
-    const target = path.replace(/(^|\/)\*$/, `$1${id}`)
     try {
-      await write(session, target, text, { idempotencyKey: id })
-      leave(target)
+      leave(await create(session, path, text, id))
     } catch (thrown) {
       const error = requestErrorOf(thrown)
-      if (error.code === KEY_REUSED) change({ id: undefined })
+      if (wasStoredEarlier(error, pushes)) change({ id: undefined })
       setError(error)
       setBusy(false)
     }
@@ -86,7 +81,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
         {...{ session, members, text, fault, area, unfinished }}
         changed={(json) => change({ text: json })}
       />
-      {error?.code === KEY_REUSED ? <StoredEarlier /> : error && <Failure error={error} />}
+      {error && (wasStoredEarlier(error, pushes) ? <StoredEarlier /> : <Failure error={error} />)}
       {leaving ? (
         <Leaving
           discard={() => leave()}
@@ -107,6 +102,11 @@ export function Composer({ session, path: first, done }: ComposerProps) {
       )}
     </form>
   )
+}
+
+/** True if the node has another value under the same id. At the path of an action, it refuses that as a second call. */
+function wasStoredEarlier({ code }: RequestError, pushes: boolean): boolean {
+  return code === 'SKERRY_IDEMPOTENCY_KEY_REUSED' || (pushes && code === 'SKERRY_CALL_INVALID')
 }
 
 function StoredEarlier() {

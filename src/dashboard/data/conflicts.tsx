@@ -78,7 +78,7 @@ async function restore(
   session: Session,
   { path, winner, loser, current, partial }: Conflict,
 ): Promise<unknown> {
-  if (!partial) return write(session, path, loser.text!, { version: current })
+  if (!partial) return write(session, path, loser.text!, current)
   const { data = '{}' } = (await entryAt(session, path)) ?? {}
   const fields = fieldsOf(data.startsWith('{') ? data : '{}')
   for (const name of fieldsOf(winner.text!).keys()) fields.delete(name)

@@ -30,7 +30,7 @@ export async function saveChanges(
   const [before, after, { version }] = [compact(over.data), compact(text), over]
   const merging = mergePatchOf(before, after)
   const body = merging ?? jsonPatchOf(before, after)
-  if (body === undefined) return write(session, path, text, { version })
+  if (body === undefined) return write(session, path, text, version)
   return patch(session, path, { type: merging ? MERGE_PATCH : JSON_PATCH, body, version })
 }
 
@@ -119,16 +119,41 @@ export function patch(
 
 /**
  * Writes compact JSON to a path.
- * @param options.version the version that the path must still have; undefined if it must be empty
+ * @param version the version that the path must still have; undefined if it must be empty
  * @throws RequestError
  */
 export function write(
   session: Session,
   path: string,
   text: string,
-  { version, idempotencyKey }: { version?: string | undefined; idempotencyKey?: string } = {},
+  version?: string,
 ): Promise<Response> {
-  const headers = new Headers({ 'content-type': 'application/json', ...conditionOn(version) })
-  if (idempotencyKey !== undefined) headers.set('idempotency-key', idempotencyKey)
-  return session.request(encodePath(path), { method: 'POST', headers, body: compact(text) })
+  return post(session, path, text, conditionOn(version))
+}
+
+/**
+ * Creates an entry once, however often it is called with the same `id`. For a glob such as `users/*`, that is also the
+ * entry's index, since the node's own index for an idempotency key would not sort by time.
+ * @returns the entry's path
+ * @throws RequestError
+ */
+export async function create(
+  session: Session,
+  path: string,
+  text: string,
+  id: string,
+): Promise<string> {
+  const target = path.replace(/(^|\/)\*$/, `$1${id}`)
+  // Only an earlier try can have taken the path of a push.
+  const condition = target === path ? conditionOn(undefined) : {}
+  await post(session, target, text, { ...condition, 'idempotency-key': id })
+  return target
+}
+
+function post(session: Session, path: string, text: string, headers: Record<string, string>) {
+  return session.request(encodePath(path), {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...headers },
+    body: compact(text),
+  })
 }
