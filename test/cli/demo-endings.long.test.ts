@@ -45,24 +45,21 @@ test('Enter cuts and heals the link, and SIGINT ends the demo while its input is
   await expectCleanEnd(demo, dir)
 })
 
-// The options of `script`, which provides the terminal, differ on other systems.
-test.runIf(process.platform === 'linux')(
-  'a demo in the background leaves the terminal alone, as reading it would suspend the demo',
-  async () => {
-    const job = `bash -mc '"$NODE" "$MAIN" demo --port=0 & echo "job $!"; wait'`
-    const env = { ...process.env, NODE: process.execPath, MAIN, TMPDIR: scratchDir() }
-    const terminal = spawn('script', ['-qec', job, '/dev/null'], { env })
-    const closed = once(terminal, 'close')
-    let screen = ''
-    terminal.stdout.on('data', (text: Buffer) => (screen += String(text)))
-    onTestFinished(async () => {
-      process.kill(Number(/job (\d+)/.exec(screen)![1]))
-      await closed
-    })
-    await expect.poll(() => screen, { timeout: 170_000 }).toMatch(/to cut the/)
-    expect(screen).toContain('Start the demo in the foreground')
-  },
-)
+test('a demo in the background leaves the terminal alone, as reading it would suspend the demo', async (context) => {
+  if (process.platform !== 'linux') context.skip("the terminal comes from Linux's `script`")
+  const job = `bash -mc '"$NODE" "$MAIN" demo --port=0 & echo "job $!"; wait'`
+  const env = { ...process.env, NODE: process.execPath, MAIN, TMPDIR: scratchDir() }
+  const terminal = spawn('script', ['-qec', job, '/dev/null'], { env })
+  const closed = once(terminal, 'close')
+  let screen = ''
+  terminal.stdout.on('data', (text: Buffer) => (screen += String(text)))
+  onTestFinished(async () => {
+    process.kill(Number(/job (\d+)/.exec(screen)![1]))
+    await closed
+  })
+  await expect.poll(() => screen, { timeout: 170_000 }).toMatch(/to cut the/)
+  expect(screen).toContain('Start the demo in the foreground')
+})
 
 test('a demo stopped half way exits 1, and ends its nodes and removes their data', async () => {
   const dir = scratchDir()
