@@ -233,6 +233,17 @@ test('a user whose role allows no view is told so, and can sign out', async (con
   }
 })
 
+test('a forbidden entry leaves the screen also where a proxy blocks WebSockets', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, api } = await officeOf({ sam: 'operator' })
+  await visitor.context.routeWebSocket(/./, (socket) => socket.close())
+  const dashboard = await visitor.visit(url, 'data?open=wages/1')
+  await signIn(dashboard.page, 'sam')
+  await dashboard.value.getByText('secret').waitFor()
+  await api.call('PATCH', 'people/sam', { roles: ['reader'] })
+  await expect.poll(() => dashboard.page.getByText('secret').count()).toBe(0)
+})
+
 test('a change of roles reaches the buttons, the tabs and the open entry without a reload', async (context) => {
   const visitor = await Visitor.open(context)
   const { url, api } = await officeOf({ sam: 'reader' })
