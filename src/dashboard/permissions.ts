@@ -5,8 +5,8 @@ import { covers, EVERYTHING } from '../core/path.ts'
 import { usePolled } from './poll.ts'
 import { type RequestError, requestErrorOf, type Session } from './session.ts'
 
-/** Interval between polls of the permissions, which change with the user's roles. */
-const POLL_MS = 2000
+/** Interval between polls of the permissions. Roles change rarely, and each poll counts against a rate limit. */
+const POLL_MS = 5000
 
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
