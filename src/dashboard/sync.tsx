@@ -3,7 +3,7 @@ import { clockWords, followerWords } from '../features/status/verdict.ts'
 import { counted, spanOf } from '../features/status/format.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
 import { shortIds } from './ids.ts'
-import { visible, visiblePath } from './json.ts'
+import { visiblePath } from './json.ts'
 import { hashOf } from './route.ts'
 import { RequestError } from './session.ts'
 import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus } from './status.ts'
@@ -31,7 +31,7 @@ function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
       <Table label="Outside the shared patterns" heads={['Below', 'Entries', 'Such as', 'Meant']}>
         {unshared.map(({ below, count, path, nearest }) => (
           <tr key={below}>
-            <th scope="row">{below === '' ? 'others' : visible(below)}</th>
+            <th scope="row">{below === '' ? 'others' : visiblePath(below)}</th>
             <td>{count.toLocaleString()}</td>
             <td>
               <code>{visiblePath(path)}</code>
