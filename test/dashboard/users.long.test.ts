@@ -233,6 +233,25 @@ test('a user whose role allows no view is told so, and can sign out', async (con
   }
 })
 
+test('the page stops asking for permissions once the session has ended', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, api } = await officeOf({ sam: 'reader' })
+  await visitor.context.clock.install()
+  const dashboard = await visitor.visit(url)
+  await signIn(dashboard.page, 'sam')
+  await dashboard.shows('as sam')
+  await api.call('DELETE', 'people/sam')
+  await dashboard.shows('Your session has ended')
+  const asked: string[] = []
+  dashboard.page.on('request', (request) => void asked.push(request.url()))
+  const countHealthChecks = async () => {
+    await visitor.context.clock.fastForward(10_000)
+    return asked.filter((each) => each.endsWith('/healthz')).length
+  }
+  await expect.poll(countHealthChecks).toBeGreaterThan(2)
+  expect(asked).not.toContain(`${url}/?api=rights`)
+})
+
 test('a forbidden entry leaves the screen also where a proxy blocks WebSockets', async (context) => {
   const visitor = await Visitor.open(context)
   const { url, api } = await officeOf({ sam: 'operator' })
