@@ -168,6 +168,9 @@ test("a file that is here can't be attached to paths without end", async () => {
     .charge({ records: 998.5 })
   const attach = (paths: string) =>
     caller.ask('POST', `/_skerry/files?file=${HASH}&size=${DATA.length}&${paths}`, '')
+  // Only the last piece of an upload attaches its file.
+  const unfinished = `/_skerry/files?file=${'0'.repeat(64)}&size=9&path=stock/a&path=stock/b`
+  expect(await caller.ask('POST', unfinished, 'a')).toContain('"complete":false')
   expect(await attach('path=stock/a&path=stock/b')).toContain('"complete":true')
   expect(await attach('path=stock/c')).toContain(EXCEEDED)
 })

@@ -88,6 +88,17 @@ test('a user whose share is full adds nothing, but can make room, and others go 
   commit('eve', 'organization', team('d'))
 })
 
+test("a guest's rows pass to a user whose share is full", async () => {
+  const { tables, commit } = await sharedTables()
+  for (const id of 'abc') commit('eve', 'invitation', { id, status: 'pending', THIRD_OF_SHARE })
+  tables.of('user').put('guest', { id: 'guest' })
+  tables.of('invitation').put('d', { id: 'd', status: 'pending', THIRD_OF_SHARE })
+  const draft = new Draft(tables, { address: '10.0.0.1', user: 'eve' })
+  draft.put('invitation', 'd', { ...tables.get('invitation', 'd')!, inviterId: 'eve' })
+  draft.put('user', 'guest', undefined)
+  expect(() => new Shares(0).enforce(draft)).not.toThrow()
+})
+
 test('the markers of deleted teams count towards the share of their maker', async () => {
   const { tables, commit } = await sharedTables()
   for (const id of 'abcd') tables.of('deleted').put(id, { id, chargedTo: 'eve', THIRD_OF_SHARE })
