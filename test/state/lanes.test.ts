@@ -54,6 +54,27 @@ test('a caller who joins a list that lags gets it at once', async () => {
   expect([shown(his).length, shown(hers[0]!).length]).toEqual([20, 0])
 })
 
+test('a list that moves to a lagging queue does not get its earlier commits again', async () => {
+  const { watch, write, loadAll, store } = await hurried()
+  // Only the delete of many entries is a change without paths.
+  await write(
+    range(501).map((n) => `b/${n}`),
+    '{}',
+  )
+  const slow = range(50).flatMap((n) => ['ada', 'bob'].map((by) => watch(by, 'a/*', above(n))))
+  const hers = watch('ada', 'b/*', above(0))
+  await loadAll([...slow, hers])
+  await slow.at(-1)!.own.lag()
+  await write(range(40).map((n) => `a/${n}`))
+  await store.deleteAll('b/*', () => undefined)
+  await write(['b/new'])
+  await hers.own.lag()
+  const his = watch('bob', 'b/*', above(0))
+  await his.frames(1)
+  await his.own.lag()
+  expect([shown(hers), shown(his)]).toEqual([['b/new'], ['b/new']])
+})
+
 test('callers take turns to load their queries on one glob', async () => {
   const { watch, loadAll } = await hurried()
   const hers = range(20).map((n) => watch('eve', 'a/*', above(n)))

@@ -52,8 +52,8 @@ interface Lane {
 interface Place {
   lane: Lane
   readonly query: Query | undefined
-  /** The number of the last commit before the view was opened. Its load has read those. */
-  readonly since: number
+  /** The number of the last commit before the view entered its lane. Its load or its former lane has brought those. */
+  since: number
   /** The name of its lane, once a second caller has subscribed. */
   sharedLane?: string
 }
@@ -115,12 +115,14 @@ export class Lanes {
       const isDue = place?.sharedLane !== undefined && place.sharedLane !== place.lane.name
       return isDue && view.contents ? place : undefined
     }
+    const since = this.#commits
     const move = (): void => {
       const place = findMove()
       if (place === undefined) return
       const former = place.lane
       this.#leave(view, former)
       place.lane = this.#enter(view, place.query, place.sharedLane!)
+      place.since = since
       if (former.pending.size > 0 || former.isOverrun) this.#host.reload(view)
     }
     if (findMove()) this.#routing.add(jobOf(move))
