@@ -1,6 +1,7 @@
 import { anonymous } from 'better-auth/plugins/anonymous'
 import { expect, test, vi } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
+import { account } from './commands.ts'
 import { type App, findingsOf, PASSWORD, signUp, startApp, Visitor } from './scene.ts'
 
 const plugins = () => [anonymous({ onLinkAccount: () => undefined })]
@@ -27,11 +28,13 @@ test('guests whose sessions have ended do not count towards maxUsers', async () 
   expect(await new Visitor(app, 'guest').statusOf('sign-in/anonymous', {})).toBe(503)
 })
 
-test('a guest who cannot return is removed, unless they have an entry, a file or a team', async () => {
+test('a guest who cannot return is removed, unless they have an entry, a file, a team or an address', async () => {
   const data = scratchDir()
   const app = await startApp({ plugins: plugins() }, { data })
   const { state } = app.node
   const { adapter, internalAdapter } = await app.auth.$context
+  const updateUser = (id: string, update: object) =>
+    adapter.update({ model: 'user', where: [{ field: 'id', value: id }], update })
   const reasonsToStay: Record<string, (guest: Visitor) => Promise<unknown>> = {
     path: ({ id }) => state.set(`scores/of-${id}`, 1),
     data: ({ id }) => state.set('orders/1', { customer: id }),
@@ -50,6 +53,10 @@ test('a guest who cannot return is removed, unless they have an entry, a file or
         headers: { authorization: `Bearer ${token}`, connection: 'close' },
         body: 'a photo',
       }),
+    // Release 0.8.0 has left the flag of a guest who got an address.
+    address: ({ id }) => updateUser(id, { email: 'ada@example.com', emailVerified: true }),
+    unverified: ({ id }) => updateUser(id, { email: 'bob@example.com' }),
+    suspension: ({ id }) => account(app, 'suspend', id),
     provider: ({ id }) =>
       internalAdapter.linkAccount({ userId: id, providerId: 'p', accountId: id }),
   }
@@ -65,6 +72,10 @@ test('a guest who cannot return is removed, unless they have an entry, a file or
   await reader.must('sign-out', {})
   names.set(reader.id, 'reader')
   await adapter.updateMany({ model: 'user', where: [], update: { createdAt: new Date(0) } })
+  // A new guest gets their session in a later commit.
+  const arriving = await newGuest(app)
+  await arriving.must('sign-out', {})
+  names.set(arriving.id, 'arriving')
   await app.node.close()
 
   const user = vi.fn()
@@ -75,7 +86,8 @@ test('a guest who cannot return is removed, unless they have an entry, a file or
     ).adapter.findMany<{ id: string }>({ model: 'user' })
     return rows.map(({ id }) => names.get(id)).sort()
   }
-  await expect.poll(listGuests).toEqual([...Object.keys(reasonsToStay), 'session'].sort())
+  await expect.poll(listGuests).not.toContain('reader')
+  expect(await listGuests()).toEqual([...Object.keys(reasonsToStay), 'arriving', 'session'].sort())
   // After a restore, their device may have entries that the node lacks. It must not be told to erase them.
   expect(await reader.write()).toBe(401)
   expect(user).not.toHaveBeenCalled()

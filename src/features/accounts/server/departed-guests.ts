@@ -19,6 +19,9 @@ const ID = /^[A-Za-z0-9]{32}$/
 const ID_LENGTH = 32
 const RUNS_WITH_IDS = /[A-Za-z0-9]{32,64}/g
 
+/** The addresses that Better Auth makes up. In the data of 0.8.0, a guest who got a real one is still flagged. */
+const PLACEHOLDER = /^temp[-@]|\.invalid$/
+
 /** The tables of plugins by whose rows a user signs in. */
 const CREDENTIALS = ['account', 'passkey', 'walletAddress']
 
@@ -29,8 +32,9 @@ export function findDepartedGuests(tables: Tables): Row[] {
 }
 
 /** True for a guest who has no session, and no way to get one. */
-function hasDeparted(tables: Tables, { id, isAnonymous, phoneNumber }: Row): boolean {
-  if (!isAnonymous || phoneNumber) return false
+function hasDeparted(tables: Tables, guest: Row): boolean {
+  const { id, isAnonymous, emailVerified, phoneNumber } = guest
+  if (!isAnonymous || emailVerified || phoneNumber) return false
   if (![...tables.of('session').having('userId', id)].every(hasExpired)) return false
   return CREDENTIALS.every((model) => tables.of(model).having('userId', id).size === 0)
 }
@@ -71,7 +75,8 @@ export class DepartedGuests {
   /** True if no row of any other table, such as a membership, belongs to the departed guest. */
   #isRemovable(guest: Row): boolean {
     const { tables } = this.#database
-    const { id, createdAt } = guest
+    const { id, email, createdAt } = guest
+    if (!PLACEHOLDER.test(String(email))) return false
     if (!hasDeparted(tables, guest) || !ID.test(id) || tables.get(SUSPENSIONS, id)) return false
     if (Date.now() - Date.parse(String(createdAt)) < ARRIVAL_MS) return false
     const isOwn = (model: string) => tables.of(model).having('userId', id).size > 0
