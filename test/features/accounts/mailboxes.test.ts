@@ -41,11 +41,30 @@ test('the failure of a mail that has waited is reported, and a stop leaves no ti
   await post('ada@a', 'code', '')
   env.advance(12_000)
   await expect.poll(() => failed.mock.calls).toEqual([[new Error('down')]])
-  mailboxes.close()
+  await mailboxes.close()
   expect(env.timers).toBe(0)
 })
 
-test('all routes share the limit of an address', async () => {
+test('a stranger who keeps asking for mails does not put off a reset link', async () => {
+  const { env, sent, post } = postOffice()
+  for (let n = 0; n < 6; n++) await post('ada@a', 'verification', 'verification')
+  for (let second = 0; second < 24; second++) {
+    for (const kind of ['verification', 'reset', 'invitation']) await post('ada@a', kind, kind)
+    env.advance(1000)
+  }
+  expect(sent.slice(5)).toEqual(['verification', 'reset'])
+})
+
+test('a stop reports the mails that it cannot wait for', async () => {
+  const { env, failed, mailboxes, post } = postOffice()
+  for (let n = 0; n < 5; n++) await post('ada@a', 'code', '')
+  await mailboxes.post('ada@a', { kind: 'reset', send: () => new Promise(() => undefined) })
+  void mailboxes.close()
+  env.advance(1999)
+  expect(failed.mock.calls).toEqual([[new Error('the node stops, and may lose unsent mails: 1')]])
+})
+
+test('all routes share the limit of an address, and a stop sends what waits', async () => {
   const send = vi.fn(async () => undefined)
   const app = await startApp({
     rateLimit: { customRules: { '/**': false } },
@@ -59,6 +78,8 @@ test('all routes share the limit of an address', async () => {
     await ada.must('send-verification-email', { email: ada.email })
   }
   expect(send).toHaveBeenCalledTimes(5)
+  await app.node.close()
+  expect(send).toHaveBeenCalledTimes(7)
 })
 
 test('each user has a limit of invitations a day, which counts those sent again', async () => {

@@ -101,10 +101,7 @@ export async function openAccounts(
     status: () => ({ users: limits.users, pendingDeletions: cleaner.due.length }),
     diagnose: () => ({ findings: [...findings(node.id, cleaner, limits, mails)] }),
     start: () => cleaner.start(),
-    stop() {
-      mailboxes?.close()
-      return cleaner.stop()
-    },
+    stop: () => Promise.all([mailboxes?.close(), cleaner.stop()]),
   })
   authentication.addAccounts(tokens)
   return auth

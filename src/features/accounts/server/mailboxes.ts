@@ -6,6 +6,9 @@ const MAILS = { size: 5, periodMs: 60_000 }
 /** The most mails of one kind that wait for an address, as from a user who invites a colleague to all their teams. */
 const MAX_WAITING = 100
 
+/** A node that stops waits only a little longer than this. */
+const STOP_MS = 1500
+
 export interface Letter {
   readonly kind: string
   /** Tells apart the mails of one kind that don't replace each other, such as invitations to two teams. */
@@ -28,6 +31,9 @@ export class Mailboxes {
   readonly #failed: (error: unknown) => void
   readonly #buckets: TokenBuckets
   readonly #byAddress = new Map<string, Mailbox>()
+  /** The mails that have waited, and are on their way. */
+  readonly #sending = new Set<Promise<void>>()
+  #isClosed = false
 
   /** @param failed gets the errors of mails that have waited */
   constructor(env: Env, failed: (error: unknown) => void) {
@@ -42,7 +48,7 @@ export class Mailboxes {
     let mailbox = this.#byAddress.get(address)
     if (mailbox === undefined) {
       const waitMs = this.#buckets.take(address)
-      if (waitMs === 0) return letter.send()
+      if (waitMs === 0 || this.#isClosed) return letter.send()
       mailbox = { waiting: new Map() }
       this.#byAddress.set(address, mailbox)
       this.#sendLater(address, mailbox, waitMs)
@@ -52,10 +58,25 @@ export class Mailboxes {
     if (alike.size > MAX_WAITING) alike.delete(alike.keys().next().value)
   }
 
-  /** Drops the waiting mails. */
-  close(): void {
-    for (const { cancelTimer } of this.#byAddress.values()) cancelTimer?.()
+  /** Sends the waiting mails at once, since their requests have succeeded. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const { waiting, cancelTimer } of this.#byAddress.values()) {
+      cancelTimer?.()
+      for (const alike of waiting.values()) for (const letter of alike.values()) this.#send(letter)
+    }
     this.#byAddress.clear()
+    const cancelWarning = this.#env.setTimer(STOP_MS, () =>
+      this.#failed(new Error(`the node stops, and may lose unsent mails: ${this.#sending.size}`)),
+    )
+    await Promise.all(this.#sending)
+    cancelWarning()
+  }
+
+  #send(letter: Letter): void {
+    const sending = letter.send().catch(this.#failed)
+    this.#sending.add(sending)
+    void sending.then(() => this.#sending.delete(sending))
   }
 
   #sendLater(address: string, mailbox: Mailbox, waitMs: number): void {
@@ -72,7 +93,7 @@ export class Mailboxes {
       alike.delete(letter.subject)
       waiting.delete(kind)
       if (alike.size > 0) waiting.set(kind, alike)
-      letter.send().catch(this.#failed)
+      this.#send(letter)
     }
     this.#byAddress.delete(address)
   }
