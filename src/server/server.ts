@@ -58,6 +58,7 @@ import { METHODS, restRoutes } from './rest/rest.ts'
 import { retryAfterDamage, untilSalvaged } from './salvage.ts'
 import { deviceConflictListener, stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
+import { SocketMemory } from './sockets/memory.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
@@ -113,6 +114,7 @@ export class Server {
   readonly #links: Links
   readonly #devices: Devices
   readonly #live: LiveSockets
+  readonly #socketMemory: SocketMemory
   readonly #upgrades: Upgrades
   readonly #lag: LagWatch
   readonly #space: DiskSpace
@@ -152,6 +154,7 @@ export class Server {
     this.#links = this.#createLinks(context, clock, log)
     this.#lag = this.#createLagWatch(log)
     this.#devices = this.#createDevices()
+    this.#socketMemory = new SocketMemory(this.#accessControl.capacity.maxSocketBytes)
     this.#live = this.#createLiveSockets()
     this.#upgrades = this.#createUpgrades()
     this.#inFlight = this.#createInFlight()
@@ -453,6 +456,7 @@ export class Server {
     const targets = new SocketTargets({
       ...{ state: this.#text, board: this.#protocol?.board ?? this.#text },
       ...{ env: this.#env, links: this.#links, live: this.#live },
+      socketMemory: this.#socketMemory,
     })
     return new Upgrades(targets, this.#accessControl, this.#options)
   }
@@ -507,6 +511,7 @@ export class Server {
       isAlone: () => isAlone(this.#links.sync.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,
+      socketMemory: this.#socketMemory,
     })
   }
 

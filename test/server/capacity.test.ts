@@ -161,7 +161,11 @@ test.each([[[0, 0]], [[0, 5]], [[0.1, 0.2, 0.3]]])(
 
 test('a message reserves three times its size until its last request ends, except the first 64 KiB of a socket', async () => {
   const [capacity, refused] = [new Capacity(), vi.fn()]
-  const inbox = new Inbox(capacity, 'c', { joined() {}, changed() {}, refused })
+  const inbox = new Inbox(capacity, 'c', () => () => undefined, {
+    joined() {},
+    changed() {},
+    refused,
+  })
   const ping = (size: number) => '{"id":1,"op":"ping"}'.padEnd(size)
   const joined = `${MIB} ${MIB}\n${ping(MIB)}${ping(MIB)}`
   for (const text of ['{'.repeat(MIB), ping(40 * KIB), ping(30 * KIB), joined, ping(20 * KIB)])

@@ -4,6 +4,7 @@ import type { WebSocket } from 'ws'
 import { TURN_MS } from '../../src/core/time-slice.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { acceptsDeflate, isWorthDeflating } from '../../src/server/sockets/deflate.ts'
+import { createHolder, SocketMemory } from '../../src/server/sockets/memory.ts'
 import { Outbox } from '../../src/server/sockets/outbox.ts'
 
 /** An outbox whose socket records each fragment and writes it to a stream that nobody reads. */
@@ -16,7 +17,8 @@ function scene() {
       stream.write(data)
     },
   }
-  const outbox = new Outbox(socket as unknown as WebSocket, stream, () => undefined)
+  const hold = createHolder(new SocketMemory(Infinity), 'ada', socket as unknown as WebSocket)
+  const outbox = new Outbox(socket as unknown as WebSocket, stream, hold, () => undefined)
   return { stream, socket, sent, outbox }
 }
 

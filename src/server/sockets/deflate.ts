@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
-import type { Duplex } from 'node:stream'
+import type { Duplex, Writable } from 'node:stream'
 import { constants, deflateRawSync } from 'node:zlib'
-import type { PerMessageDeflateOptions } from 'ws'
+import type { PerMessageDeflateOptions, WebSocket } from 'ws'
 import type { CompressMode } from '../../sync/protocol/settings.ts'
 import { isLoopback } from '../access/host.ts'
 import type { Payload } from './fragments.ts'
@@ -85,4 +85,19 @@ function header(bits: number, length: number): Buffer {
   long.set([bits, 127])
   long.writeUInt32BE(length, 6)
   return long
+}
+
+/** `ws` has no API either for how much it holds of an incoming message, which inflation may make a thousandfold. */
+interface Receiving {
+  readonly _receiver: Writable & { _bufferedBytes: number; _messageLength: number }
+}
+
+/** Returns the bytes that a socket holds of a message which has yet to arrive whole. */
+export function measureUnfinished(socket: WebSocket): number {
+  const receiver = (socket as unknown as Receiving)._receiver
+  return receiver._bufferedBytes + receiver._messageLength
+}
+
+export function isInflating(socket: WebSocket): boolean {
+  return (socket as unknown as Receiving)._receiver.writableLength > 0
 }

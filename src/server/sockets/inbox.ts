@@ -3,6 +3,7 @@ import { parseRequest } from '../../core/protocol/requests-parser.ts'
 import type { LiveRequest } from '../../core/protocol/requests.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
+import type { HoldMessage } from './memory.ts'
 
 export interface InboxListener {
   /** Called for each message that joins several requests. */
@@ -19,15 +20,17 @@ export class Inbox {
   readonly waiting: [request: LiveRequest, done: () => void][] = []
   readonly #capacity: Capacity
   readonly #caller: string
+  readonly #hold: HoldMessage
   readonly #listener: InboxListener
   /** The messages that wait for memory; the first may be in progress. */
-  readonly #received: Buffer[] = []
+  readonly #received: { message: Buffer; parsed: () => void }[] = []
   /** The size of the unfinished messages that took no reservation. */
   #unreservedBytes = 0
 
-  constructor(capacity: Capacity, caller: string, listener: InboxListener) {
+  constructor(capacity: Capacity, caller: string, hold: HoldMessage, listener: InboxListener) {
     this.#capacity = capacity
     this.#caller = caller
+    this.#hold = hold
     this.#listener = listener
   }
 
@@ -36,16 +39,19 @@ export class Inbox {
   }
 
   receive(message: Buffer): void {
-    if (this.#received.push(message) === 1) void this.#readAll()
+    const parsed = this.#hold(message, message.length)
+    if (parsed && this.#received.push({ message, parsed }) === 1) void this.#readAll()
   }
 
   async #readAll(): Promise<void> {
-    for (let [message] = this.#received; message !== undefined; [message] = this.#received) {
+    for (let [first] = this.#received; first !== undefined; [first] = this.#received) {
+      const { message, parsed } = first
       const { length } = message
       const release = this.#takeUnreserved(length) ?? (await this.#reserve(length))
       // Parse large messages in turn, so that the work on those of many sockets does not add up.
       if (length >= SMALL_BYTES) await nextSlice()
       const requests = this.#parse(message)
+      parsed()
       let unfinished = requests.length
       const done = () => void (--unfinished === 0 && release())
       if (unfinished === 0) release()

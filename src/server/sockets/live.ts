@@ -47,6 +47,7 @@ import type { LeaderStanding } from '../../core/fleet/report.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, Ticker, whileReceiving } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
+import { createHolder, holdUnfinished, type SocketMemory } from './memory.ts'
 import { perform } from './operations.ts'
 import { Inbox } from './inbox.ts'
 import { Outbox } from './outbox.ts'
@@ -108,6 +109,7 @@ export interface LiveContext {
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
   /** The memory budget for large requests and responses. */
   readonly capacity: Capacity
+  readonly socketMemory: SocketMemory
 }
 
 /**
@@ -186,7 +188,9 @@ class LiveSocket {
     this.#peer = peer
     const { socket, stream } = peer
     this.#remote = (stream as Partial<Socket>).remoteAddress
-    this.#outbox = new Outbox(socket, stream, () => {
+    this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
+    const hold = createHolder(context.socketMemory, this.#connection.caller, socket)
+    this.#outbox = new Outbox(socket, stream, hold, () => {
       for (const subscription of this.#subscriptions.values()) subscription.drained()
       this.#applyBackpressure()
     })
@@ -199,8 +203,7 @@ class LiveSocket {
       restart: () => socket.close(CLOSED_FOR_LOSS, 'the node has lost writes; connect again'),
     })
     this.#greet(alone, position)
-    this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
-    this.#inbox = new Inbox(context.capacity, this.#connection.caller, {
+    this.#inbox = new Inbox(context.capacity, this.#connection.caller, hold, {
       joined: () => (this.#outbox.joins = true),
       // Close the socket, since no error response is possible without the request's id.
       refused: (error) => socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error))),
@@ -214,6 +217,7 @@ class LiveSocket {
       if (socket.readyState !== socket.OPEN) return
       if (renewalIn(data as Buffer, isBinary) === undefined) this.#inbox.receive(data as Buffer)
     })
+    holdUnfinished(peer, context.env, hold)
     whileReceiving(peer, context.env, () => this.#send(0, RECEIVING_NOTICE))
     socket.once('close', () => this.#closed())
   }
@@ -498,6 +502,7 @@ class LiveSocket {
   #closed(): void {
     this.#device.close()
     this.#isClosed = true
+    this.#outbox.release()
     endConnection(this.#connection.ended)
     this.#applyBackpressure()
     for (const subscription of this.#subscriptions.values()) subscription.close()

@@ -5,6 +5,7 @@ import { Joining } from '../../core/protocol/joined.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 import { type Payload, payloadsOf, PIECE_BYTES } from './fragments.ts'
+import type { HoldMessage } from './memory.ts'
 
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
@@ -19,6 +20,9 @@ export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
   readonly #drained: () => void
+  readonly #hold: HoldMessage
+  /** Ends the count of the long message that is being sent, and of each one behind it. */
+  readonly #releases: (() => void)[] = []
   /** Batches the responses of one event-loop turn into one message. Used only if the client supports batches. */
   readonly #answers = new Joining((text) => this.#putAnswer(text))
   readonly #deflates: boolean
@@ -44,8 +48,9 @@ export class Outbox {
    * @param stream the WebSocket's underlying connection
    * @param drained called when the stream has drained, and after each long message
    */
-  constructor(socket: WebSocket, stream: Duplex, drained: () => void) {
+  constructor(socket: WebSocket, stream: Duplex, hold: HoldMessage, drained: () => void) {
     this.#socket = socket
+    this.#hold = hold
     this.#stream = stream.on('drain', drained)
     this.#drained = drained
     this.#deflates = socket.extensions === 'permessage-deflate'
@@ -54,6 +59,11 @@ export class Outbox {
   /** Bytes queued but not yet transmitted. */
   get bufferedBytes(): number {
     return this.#socket.bufferedAmount + this.#queuedCharacters
+  }
+
+  /** Stops counting the unsent messages. Call it when the socket has closed. */
+  release(): void {
+    for (const release of this.#releases.splice(0)) release()
   }
 
   /** Sends a frame, unless the socket is closing. */
@@ -87,6 +97,11 @@ export class Outbox {
     if (this.#socket.readyState !== this.#socket.OPEN) return
     const characters = payloads.reduce((sum, payload) => sum + payload.characters, 0)
     const whole = { prefix, binary, isFirst: true, isLast: true }
+    if (this.#queued !== undefined || payloads.length > 1) {
+      const release = this.#hold(payloads, characters)
+      if (release === undefined) return
+      this.#releases.push(release)
+    }
     if (this.#queued !== undefined) {
       this.#queued.push([payloads, binary, prefix])
       this.#queuedCharacters += characters
@@ -157,6 +172,7 @@ export class Outbox {
     const held = this.#queued!
     this.#queued = undefined
     this.#queuedCharacters = 0
+    this.release()
     for (const message of held) this.#put(...message)
     // Compressed fragments may never fill the stream, which then emits no `drain`.
     setImmediate(this.#drained)

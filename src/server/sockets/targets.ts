@@ -13,6 +13,7 @@ import type { Links } from '../links/links.ts'
 import { SocketChannel } from './channel.ts'
 import { Heartbeat, Ticker } from './heartbeat.ts'
 import type { LiveSockets } from './live.ts'
+import { createHolder, type SocketMemory } from './memory.ts'
 import { Outbox } from './outbox.ts'
 
 const CLOCK_TICK_MS = 1000
@@ -35,6 +36,7 @@ interface TargetParts {
   readonly env: Env
   readonly links: Links
   readonly live: LiveSockets
+  readonly socketMemory: SocketMemory
 }
 
 /** A request to subscribe to a path or glob. Its parameters and the caller's permissions are already checked. */
@@ -66,7 +68,8 @@ export class SocketTargets {
     const { pattern, version, range, caller } = request
     this.#heartbeat.follow(socket, stream)
     let subscription: Subscription
-    const outbox = new Outbox(socket, stream, () => subscription.drained())
+    const hold = createHolder(this.#parts.socketMemory, caller, socket)
+    const outbox = new Outbox(socket, stream, hold, () => subscription.drained())
     outbox.pings = true
     const subscriber: Subscriber = {
       caller,
@@ -83,7 +86,10 @@ export class SocketTargets {
       if (!(error instanceof SkerryError) || error.code !== 'SKERRY_WATCH_TOO_LARGE') throw error
       return subscriber.ended('large')
     }
-    socket.once('close', () => subscription.close())
+    socket.once('close', () => {
+      subscription.close()
+      outbox.release()
+    })
   }
 
   /** Sends the time at once and each second: nanoseconds since the Unix epoch as decimal text. */
