@@ -9,6 +9,7 @@ import { fieldsOf, fieldJson } from '../../src/core/query/fields.ts'
 import { keyOf } from '../../src/core/query/key.ts'
 import { fieldOf } from '../../src/core/query/field-name.ts'
 import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
+import { RelayQueues } from '../../src/state/live/crowd.ts'
 import { View } from '../../src/state/live/view.ts'
 import { Timeline } from '../../src/state/reads/timeline.ts'
 import { printLike } from '../../src/state/rules/exact.ts'
@@ -175,6 +176,7 @@ test('a view applies the changes made during its load in steps', () => {
     { pattern: 'a/*', name: 'a/*', query: undefined },
     new HurriedEnv(),
     () => '1',
+    new RelayQueues(new HurriedEnv()),
   )
   const entries = Array.from({ length: 5000 }, (_, at) => version(`a/${at}`, at, '1'))
   runThrough(view.change(1, new Map(entries.map((entry) => [entry.path, entry]))))

@@ -288,6 +288,11 @@ class LiveSocket {
         return counting.then(() => this.#resultOf(request, room))
       }
       const result = await (request.op === 'deliver' ? this.#deliver(run) : run())
+      // These answers must not overtake the changes that came before them.
+      if (WRITES.has(request.op) || request.op === 'compare') {
+        const relaying = this.#context.state.waitForRelays(this.#connection.caller)
+        if (relaying) await relaying
+      }
       if (result !== undefined) this.#send(request.id, resultAnswer(result))
     } catch (error) {
       const failure = this.#redacted(failureOf(error, this.#context.options.bodyLimitBytes))

@@ -61,6 +61,10 @@ export class Subscription {
     this.#events = events
   }
 
+  get caller(): string | undefined {
+    return this.#subscriber.caller
+  }
+
   /**
    * Sends the subscriber a patch, or a full snapshot if `patch` is undefined. If the subscriber's send buffer is over
    * its limit, sends nothing now and a snapshot later.
