@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -79,15 +80,23 @@ const post = async (user: Visitor, path: string, data: unknown) =>
 async function openSocket({ token }: Visitor) {
   const socket = new WebSocket(`${app.url}/_skerry/live`, ['bearer', token])
   onTestFinished(() => socket.terminate())
+  socket.on('error', () => undefined)
+  const upgraded = once(socket, 'upgrade') as Promise<[IncomingMessage]>
   await once(socket, 'message')
+  const [{ socket: stream }] = await upgraded
   let received = ''
   let id = 0
   socket.on('message', (data: Buffer) => (received += data.toString()))
   return {
+    socket,
+    stream,
     send: (request: string) => socket.send(requestJson(++id, request)),
     count: (text: string) => received.split(text).length - 1,
   }
 }
+
+const countOpen = (sockets: readonly { socket: WebSocket }[]) =>
+  sockets.filter(({ socket }) => socket.readyState === socket.OPEN).length
 
 /** Bob signs in, makes a team, writes, and sees that in a new live query. */
 async function expectBobIsServed(): Promise<void> {
@@ -227,6 +236,52 @@ testGreed('watched entries end at a share', async (eve, home) => {
   for (const limit of range(30))
     socket.send(watchRequest(`${home}/large/*\n{"limit":${limit + 1}}`))
   await expect.poll(() => socket.count('WATCH_TOO_LARGE')).toBeGreaterThan(0)
+})
+
+testGreed('unfinished messages end at a share', async (eve) => {
+  const sockets = await Promise.all(range(16).map(() => openSocket(eve)))
+  const part = 'x'.repeat(15e6)
+  for (const { socket } of sockets) socket.send(part, { fin: false })
+  // Eight of them fit into 128 MiB.
+  await expect.poll(() => countOpen(sockets)).toBeLessThanOrEqual(8)
+  expect(countOpen(sockets)).toBeGreaterThan(0)
+})
+
+testGreed('snapshots that are not read end at a share', async (eve, home) => {
+  // The list is longer than what the buffers of the operating system take.
+  const body = JSON.stringify(LONG_TEXT.repeat(30))
+  for (const n of range(15))
+    expect((await ask({ token: OPERATOR }, `${home}/long/${n}`, { body })).status).toBe(200)
+  const sockets = await Promise.all(range(40).map(() => openSocket(eve)))
+  for (const [n, { socket, stream, send }] of sockets.entries()) {
+    // Each socket gets another version, and reads only its beginning.
+    await post(eve, `${home}/long/last`, n)
+    send(watchRequest(`${home}/long/*`))
+    await new Promise<void>((resolve) => {
+      const pauseIfBegun = (): void => {
+        if (stream.bytesRead < 10_000) return
+        socket.pause()
+        stream.off('data', pauseIfBegun)
+        resolve()
+      }
+      stream.on('data', pauseIfBegun).once('close', () => resolve())
+    })
+  }
+  await expectBobIsServed()
+  for (const { socket } of sockets) socket.resume()
+  await expect.poll(() => countOpen(sockets)).toBeLessThan(30)
+})
+
+testGreed('many subscriptions of one list delay only their own user', async (eve, home) => {
+  const sockets = await Promise.all(range(8).map(() => openSocket(eve)))
+  const countAll = (text: string) => sockets.reduce((sum, one) => sum + one.count(text), 0)
+  for (const socket of sockets)
+    for (let n = 0; n < 1000; n++) socket.send(watchRequest(`${home}/crowd/*`))
+  await expect.poll(() => countAll('"snapshot"')).toBe(8000)
+  const posts = repeat(20, (n) => post(eve, `${home}/crowd/${n}`, `news ${n}.`))
+  await expectBobIsServed()
+  expect(count(await posts, 200)).toBe(20)
+  await expect.poll(() => countAll('news 19.')).toBeGreaterThanOrEqual(8000)
 })
 
 testGreed('live queries delay only their own user', async (eve, home) => {
