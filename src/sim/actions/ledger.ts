@@ -21,6 +21,8 @@ export interface Operation {
   heldBases: readonly Operation[]
   /** True once the device has stored a final refusal. */
   isRefused: boolean
+  /** True if the user has sent an edit again by its path, in spite of its refusal. */
+  isNamed: boolean
   /** True while the call has failed for its user, and waits for a retry without its guess. */
   isHeld: boolean
   wasHeld: boolean
@@ -76,6 +78,7 @@ export class Ledger {
       bases: [],
       heldBases: [],
       isRefused: false,
+      isNamed: false,
       isHeld: false,
       wasHeld: false,
       hasHadError: false,
@@ -84,6 +87,14 @@ export class Ledger {
     }
     this.#byTicket.set(operation.args.ticket, operation)
     return operation
+  }
+
+  /** Notes a retry that names a booking. It also sends the edits there that share the refusal of a call. */
+  noteRetry(user: string, path: string): void {
+    for (const edit of this.all) {
+      if (edit.name !== 'edit' || edit.user !== user || edit.writes[0]!.path !== path) continue
+      edit.isNamed ||= edit.isRefused
+    }
   }
 
   /** Takes a row that the user's device has stored. */

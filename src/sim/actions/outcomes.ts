@@ -22,7 +22,7 @@ export function checkOutcomes(
   model: Model,
 ): void {
   for (const operation of all.filter((each) => each.user === user && each.place !== undefined)) {
-    const { name, args, hasTakenEffect, wasHeld } = operation
+    const { name, args, hasTakenEffect, wasHeld, hasHadError } = operation
     const what = `${name} ${args.ticket}`
     const listsIt = ({ write }: { write: PendingWrite }) =>
       JSON.stringify(write.data).includes(args.ticket)
@@ -44,8 +44,13 @@ export function checkOutcomes(
     } else if (!hasTakenEffect && model.bookings.has(args.id)) {
       // Only edits of bookings that remain count, since a cancellation removes the traces of an edit.
       if (!overruled.some(listsIt)) world.fail('once', `${what} is lost`)
-      // An earlier edit may have been dated after its call's effects while this one was held.
-      else if (!wasHeld && !all.some((other) => competes(other, operation)))
+      // A retry goes by its date. An earlier edit may have been dated after its call's effects while this one was held,
+      // or a wrong clock has set this one back.
+      else if (
+        !wasHeld &&
+        !(wasMisdated && hasHadError) &&
+        !all.some((other) => competes(other, operation))
+      )
         world.fail('later', `${what} is overruled, though only its own device has written before`)
     }
   }

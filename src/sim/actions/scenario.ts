@@ -1,4 +1,5 @@
 import type { Action } from '../../client/action.ts'
+import { isFinal } from '../../client/offline/outbox/guesses.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
 import type { StateOptions } from '../../state/options.ts'
@@ -308,6 +309,9 @@ class Rental {
       const { client, process } = tab
       await this.#resultOf(client.sync.caughtUp())
       // A call that has failed waits for its user.
+      for (const refused of client.sync.state.refused)
+        if (refused.held && !isFinal(refused))
+          this.#ledger.noteRetry(clerk.user, refused.write.path)
       await this.#resultOf(retryHeld(client, '**'))
       await this.#resultOf(client.sync.caughtUp())
       const fuel = (await this.#resultOf(client.get(FUEL)))?.data

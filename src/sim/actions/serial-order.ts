@@ -104,8 +104,9 @@ export class SerialOrder {
   #takeEffect(operation: Operation): void {
     const what = `${operation.name} ${operation.args.ticket}`
     if (operation.hasTakenEffect) this.#world.fail('once', `${what} takes effect again`)
-    if (operation.isRefused) this.#world.fail('once', `${what} takes effect after its refusal`)
     operation.hasTakenEffect = true
+    if (operation.isNamed) return
+    if (operation.isRefused) this.#world.fail('once', `${what} takes effect after its refusal`)
     const base = operation.bases.find(
       (each) => !each.hasTakenEffect && (!each.isRefused || sharesRefusal(operation, each)),
     )
