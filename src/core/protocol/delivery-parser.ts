@@ -72,6 +72,8 @@ export interface OutboxPlace {
   readonly span: readonly [after: bigint, last: bigint]
   /** A random id of the app's start in which the write was made. Clients up to 0.7.0 send none. */
   readonly start?: string | undefined
+  /** True if the write is restamped, and no retry. So it follows all that its device has delivered under other ids. */
+  readonly inOrder?: boolean | undefined
 }
 
 /**
@@ -160,7 +162,8 @@ function placeIn(fields: ReadonlyMap<string, string>): ReceivedWrite['place'] {
   const span = [timestampIn(fields, 'after'), timestampIn(fields, 'stamp')] as const
   if (span[0] >= span[1]) invalid("'after' must be less than 'stamp'")
   const start = START_ID.exec(fields.get('start') ?? '')?.[1]
-  return { outbox: CLIENT_ORIGIN + outbox, span, start }
+  const inOrder = fields.get('inOrder') === 'true' || undefined
+  return { outbox: CLIENT_ORIGIN + outbox, span, start, inOrder }
 }
 
 function timestampIn(fields: ReadonlyMap<string, string>, name: string): bigint {

@@ -10,6 +10,8 @@ export interface OutboxPosition {
   readonly after: bigint
   /** The id of the app's start in which the write was made. It tells the copies of a storage apart. */
   readonly start?: string | undefined
+  /** True if the write has a new client id only because it was restamped. No later write has passed it. */
+  readonly inOrder?: boolean | undefined
 }
 
 /** One write of a delivery. */
@@ -49,6 +51,7 @@ export function deliveredJson(write: DeliveredWrite): string {
   if (base) json += `,"base":${JSON.stringify(base)}`
   if (position) json += `,"outbox":"${position.outbox}","after":${position.after}`
   if (position?.start) json += `,"start":"${position.start}"`
+  if (position?.inOrder) json += ',"inOrder":true'
   if (write.ifExists) json += ',"ifExists":true'
   if (write.checked) json += ',"checked":true'
   if (write.ifAbsent) json += ',"ifAbsent":true'

@@ -1,4 +1,4 @@
-import { isOfEarlierCall } from '../../core/action.ts'
+import { isEffectOrigin, isOfEarlierCall } from '../../core/action.ts'
 import { type Entry, timestampOf, tombstone } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
@@ -192,19 +192,19 @@ function causalTimestamp(
   const isAbove = ({ stamp, author }: Timestamped) =>
     stamp > hand.stamp || isOfEarlierCall(author.origin, hand)
   const later = stored.from === '' ? writesAfter(hand.stamp - 1n).filter(isAbove) : []
-  // A write under the first id of its outbox also follows the retries that came before it, which have other ids.
+  // A write that is no retry follows all that its device has delivered, also under other ids.
+  const isFirstTry = hand.origin === place?.outbox || place?.inOrder === true
   const isOfClient = (origin: string) =>
-    origin === hand.origin ||
-    (hand.origin === place?.outbox && deviceOf(origin) === deviceOf(hand.origin))
+    origin === hand.origin || (isFirstTry && deviceOf(origin) === deviceOf(hand.origin))
+  const isOwnCall = ({ author: { origin } }: Timestamped) =>
+    isOfEarlierCall(origin, hand) || (isEffectOrigin(origin) && isOfClient(origin))
   const isOwn = ({ author }: Timestamped) => isOfClient(author.origin) && author.via === hand.via
   // A patched entry does not record which node accepted its whole write. A later write of the client here stands for it.
   const precedesOwn = ({ author, stamp }: Timestamped) =>
     author.origin === hand.origin &&
     author.via === undefined &&
     competingWrites(stored.entry, undefined, stamp).some(isOwn)
-  const followsOwn = later.every(
-    (write) => isOwn(write) || precedesOwn(write) || isOfEarlierCall(write.author.origin, hand),
-  )
+  const followsOwn = later.every((write) => isOwn(write) || precedesOwn(write) || isOwnCall(write))
   return later.length > 0 && followsOwn ? ceilingOf(stored) + 1n : undefined
 }
 

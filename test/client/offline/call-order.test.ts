@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Action, type Client, runAction } from '../../../src/client.ts'
 import { createServer, type ServerOptions } from '../../../src/index.ts'
@@ -104,6 +104,19 @@ test('so is that of a call which the device has queued as a plain write', async 
   line.losesAnswer = true
   await device.visit(node)
   expect([line.deliveries, await dataAt(ACCOUNT)]).toEqual([[2, 2, 1], { cents: 150 }])
+})
+
+test('the last edit after a call wins, though the clock of the device was set ahead for it', async () => {
+  const { node, device, dataAt, client } = await bank()
+  await runAction(client, 'book/*', book, 'a')
+  await client.patch('seats/a', { note: 'first' })
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_600_000)
+  onTestFinished(() => clock.mockRestore())
+  await client.patch('seats/a', { note: 'second' })
+  clock.mockRestore()
+  const back = await device.visit(node)
+  expect(await dataAt('seats/a')).toEqual({ booking: 1, note: 'second' })
+  expect(back.sync.state.overruled).toEqual([])
 })
 
 test('no write passes a call that its user may not make', async () => {

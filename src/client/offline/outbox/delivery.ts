@@ -31,7 +31,7 @@ export interface Delivery {
  * message unless the node stops there by itself.
  */
 export function* deliveriesOf(
-  { client: own, writes, refused }: Outgoing,
+  { client: own, writes, refused, retried }: Outgoing,
   { principal, stops }: Partial<Pick<Hello, 'principal' | 'stops'>> = {},
   hasStopped = false,
 ): Generator<Delivery> {
@@ -57,9 +57,11 @@ export function* deliveriesOf(
       else if (kind === 'delete') setPaths.delete(path)
     }
     if (held.has(write)) continue
-    let text = writeJson(write, { outbox, after }, ifExists)
+    const inOrder = client !== outbox && !!write.setBack && !retried.has(write.stamp)
+    const position = { outbox, after, inOrder }
+    let text = writeJson(write, position, ifExists)
     if (write.base && text.length > MAX_CHARACTERS_WITH_BASE)
-      text = writeJson(withoutBase(write), { outbox, after }, ifExists)
+      text = writeJson(withoutBase(write), position, ifExists)
     const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]
