@@ -207,6 +207,17 @@ test('the automatic retry of a call leaves a write alone that also builds on a h
   expect(await pending()).toEqual([10n])
 })
 
+test('so it does if that call is held for a second time, after a retry by hand', async () => {
+  const { store, append, answer, retry, pending } = await outboxWith(booking, payment)
+  await answer(booking, FAILED)
+  await store.hold([payment.stamp])
+  await retry(booking.stamp, true)
+  await append(undo)
+  await answer(booking, FAILED)
+  await retry(booking.stamp)
+  expect(await pending()).toEqual([10n])
+})
+
 test('a call that waits for a failed one is retried with it, though the call between them is refused', async () => {
   const count = (path: string) => ({ kind: 'set', path, data: 1, replaces: true })
   const failing = callOf(5n, count('numbers/a'))
