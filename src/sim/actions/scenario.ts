@@ -63,6 +63,8 @@ class Rental {
   readonly #cans: Cans
   readonly #clerks: readonly Clerk[]
   readonly #writesPerMinute: number | undefined
+  /** A run that purges the entries of calls keeps the node's clock about right, as the manual demands. */
+  readonly #removesCalls: boolean
   /** The release with which the node starts next. */
   #release = FIRST
   #env: Env | undefined
@@ -78,6 +80,7 @@ class Rental {
     this.#prizes = new Prizes(world)
     this.#cans = new Cans(world)
     this.#writesPerMinute = random.pick([undefined, undefined, undefined, 20])
+    this.#removesCalls = random.chance(0.6)
     this.#cluster = new Cluster(world, {
       topology: 'star',
       size: random.pick([1, 2]),
@@ -128,7 +131,7 @@ class Rental {
       await world.run(random.within([0, 100]))
       this.#injectFault(random.pick(this.#clerks))
       await world.run(random.pick([20, 500, 3000]))
-      if (random.chance(0.3)) this.#removeCalls()
+      if (this.#removesCalls && random.chance(0.3)) this.#removeCalls()
     }
     await this.#hang(random.pick(this.#clerks))
     await this.#heal()
@@ -250,8 +253,8 @@ class Rental {
     const world = this.#world
     const { clock } = node.plan
     const isShop = node === this.#shop.node
-    const isLeader = isShop && this.#cluster.nodes.length > 1
-    const errorMs = isLeader ? DRIFT_MS : world.random.pick([DRIFT_MS, 600_000])
+    const isAboutRight = isShop && (this.#cluster.nodes.length > 1 || this.#removesCalls)
+    const errorMs = isAboutRight ? DRIFT_MS : world.random.pick([DRIFT_MS, 600_000])
     const byMs = world.random.pick([-errorMs, errorMs])
     this.#wasMisdated ||= isShop && errorMs > DRIFT_MS
     world.note(`the clock of ${node.name} steps by ${byMs} ms`)
