@@ -82,8 +82,7 @@ async function openSocket({ token }: Visitor) {
   onTestFinished(() => socket.terminate())
   socket.on('error', () => undefined)
   const upgraded = once(socket, 'upgrade') as Promise<[IncomingMessage]>
-  await once(socket, 'message')
-  const [{ socket: stream }] = await upgraded
+  const [[{ socket: stream }]] = await Promise.all([upgraded, once(socket, 'message')])
   let received = ''
   let id = 0
   socket.on('message', (data: Buffer) => (received += data.toString()))
@@ -236,6 +235,11 @@ testGreed('watched entries end at a share', async (eve, home) => {
   for (const limit of range(30))
     socket.send(watchRequest(`${home}/large/*\n{"limit":${limit + 1}}`))
   await expect.poll(() => socket.count('WATCH_TOO_LARGE')).toBeGreaterThan(0)
+})
+
+testGreed('sockets end at a limit', async (eve) => {
+  for (let left = 200; left > 0; left--) await openSocket(eve)
+  await expect(openSocket(eve)).rejects.toThrow('429')
 })
 
 testGreed('unfinished messages end at a share', async (eve) => {

@@ -42,6 +42,8 @@ export interface Principal {
   readonly nodes?: readonly string[] | undefined
   /** The place of the node that links with this token, such as `north/depot`. It gets the users of that place. */
   readonly place?: string | undefined
+  /** The most WebSockets that the caller may have open, if the node allows that many. */
+  readonly maxSockets?: number | undefined
   /** True once the token or user is gone, or its permissions have changed. Default: never. */
   readonly isWithdrawn?: (() => boolean) | undefined
   /** True if the caller has the permission `publish`. It allows posting events, as `admin` on everything does. */

@@ -37,9 +37,9 @@ export class ClientCounts {
   }
 
   /** Takes one unit of a client's quota. Returns false if the quota is used up. */
-  take(client: string): boolean {
+  take(client: string, max = this.#max): boolean {
     const count = this.#counts.get(client) ?? 0
-    if (count >= this.#max) return false
+    if (count >= max) return false
     this.#counts.set(client, count + 1)
     return true
   }

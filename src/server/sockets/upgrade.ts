@@ -118,9 +118,8 @@ export class Upgrades {
     // A closed stream emits no further `close`, so its slot would never be released.
     if (upgrade.stream.destroyed) return
     const client = clientOf(principal, request.socket.remoteAddress)
-    if (!this.#perClient.take(client)) {
-      throw skerryError('CLIENT_SOCKETS_FULL', this.#bounds.maxSocketsPerClient)
-    }
+    const limit = Math.min(this.#bounds.maxSocketsPerClient, principal.maxSockets ?? Infinity)
+    if (!this.#perClient.take(client, limit)) throw skerryError('CLIENT_SOCKETS_FULL', limit)
     upgrade.stream.once('close', () => this.#perClient.release(client))
     if (pattern === LINK_PATH) await this.#admitLink({ ...upgrade, principal, client })
     else this.#route({ ...upgrade, principal, client }, pattern)

@@ -1,5 +1,7 @@
 import { bearer } from 'better-auth/plugins/bearer'
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { Database } from '../../../src/features/accounts/server/database/database.ts'
 import { Draft } from '../../../src/features/accounts/server/database/draft.ts'
 import type { Row } from '../../../src/features/accounts/server/database/tables.ts'
@@ -44,6 +46,19 @@ test("a user's 101st session replaces the one that was used least recently, and 
   const sessions = (await readStoredRows(app)).filter((row) => 'userAgent' in row)
   expect(sessions).toHaveLength(100)
   expect(Math.max(...sessions.map(({ userAgent }) => String(userAgent).length))).toBe(512)
+})
+
+test("a user's 201st socket is refused, and another user's is not", async () => {
+  const app = await startApp()
+  const open = async ({ token }: Visitor) => {
+    const socket = new WebSocket(`${app.url}/_skerry/live`, ['bearer', token])
+    onTestFinished(() => socket.terminate())
+    await once(socket, 'message')
+  }
+  const eve = await signUp(app, 'eve')
+  await Promise.all(Array.from({ length: 200 }, () => open(eve)))
+  await expect(open(eve)).rejects.toThrow('429')
+  await open(await signUp(app, 'bob'))
 })
 
 test('the rows that a request adds count towards its user, also after their team is deleted', async () => {

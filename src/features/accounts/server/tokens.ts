@@ -17,6 +17,9 @@ import { isBanned, suspensionOf } from './suspensions.ts'
 const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
 const HEADER = `${encoded({ alg: 'HS512', typ: 'skerry-account' })}.`
 
+/** Anybody may get an account, and each socket may buffer 2 MiB. This allows two tabs in each of a user's sessions. */
+const MAX_SOCKETS = 200
+
 const refusal = (why: string) => skerryError('UNAUTHENTICATED', why)
 
 export const rolesOfMember = (member: Row): string[] =>
@@ -138,7 +141,8 @@ export class AccountTokens implements AccountSource {
       }
       return !tables.get('session', sessionId)
     }
-    return new Holder(id, permissions, { subject: id, roles, expiresMs, isWithdrawn })
+    const holder = new Holder(id, permissions, { subject: id, roles, expiresMs, isWithdrawn })
+    return Object.assign(holder, { maxSockets: MAX_SOCKETS })
   }
 
   /** A team is named by the organization's id, since users choose its slug. */
