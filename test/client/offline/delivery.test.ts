@@ -298,10 +298,13 @@ describe('a delivery', () => {
     }
     const writes = [write(1n), write(3n, { client: 'x', outbox: 'o' }), write(4n, { client: 'x' })]
     const refused = [{ write: write(2n), ...refusal('X') }]
-    const sent = Array.from(deliveriesOf({ client: 'c', writes, refused }), ({ client, texts }) => [
-      client,
-      ...texts.map((text) => text.replace(/\{"kind":"delete",|"path":"a",|"stepMs":0,/g, '')),
-    ])
+    const sent = Array.from(
+      deliveriesOf({ client: 'c', writes, refused, retried: new Set() }),
+      ({ client, texts }) => [
+        client,
+        ...texts.map((text) => text.replace(/\{"kind":"delete",|"path":"a",|"stepMs":0,/g, '')),
+      ],
+    )
     expect(sent).toEqual([
       ['c', '"stamp":1,"outbox":"c","after":0,"ifExists":true}'],
       [

@@ -197,7 +197,10 @@ describe('the storage', () => {
 
 test('a delivery has at most 100 writes, parts of batches included, and one client', () => {
   const sizes = (writes: PendingWrite[]) =>
-    Array.from(deliveriesOf({ client: 'c', writes, refused: [] }), ({ writes }) => writes.length)
+    Array.from(
+      deliveriesOf({ client: 'c', writes, refused: [], retried: new Set() }),
+      ({ writes }) => writes.length,
+    )
   const many = Array.from({ length: 201 }, (_, n) => set('a', BigInt(n + 1)))
   expect(sizes(many)).toEqual([100, 100, 1])
   const batch = { ...set('a', 1000n, many.slice(0, 99)), kind: 'batch' } as const

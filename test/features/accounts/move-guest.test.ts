@@ -111,7 +111,7 @@ test("the guest's deletion waits for an entry with hidden fields that has no pla
   await node.state.set(`users/${guest.id}/card`, { pin: 2 })
   expect(await guest.tryPassword()).toBe(200)
   await expect
-    .poll(async () => JSON.stringify(await node.status()))
+    .poll(() => JSON.stringify(node.status()))
     .toContain('still has the data of deleted users')
   expect(await stored()).toEqual({ 'users/U/card': '{"pin":1}', 'users/G/card': '{"pin":2}' })
 })

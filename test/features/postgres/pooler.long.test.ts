@@ -1,4 +1,4 @@
-import { buffer } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { resolveSettings } from '../../../src/features/postgres/store/options.ts'
 import { Tables } from '../../../src/features/postgres/store/tables.ts'
@@ -47,7 +47,7 @@ test.each([1, 2])('three servers read and write at once through a pool of %i', a
     expect((await node.state.get('stock'))!.data).toEqual({ sold: 3 * ROUNDS })
     expect(Object.values(await dataOf(node, 'reports/*'))).toEqual([1, 1, 1])
     const photo = (await node.state.get('photos/2'))!.data as Parameters<Server['readFile']>[1]
-    expect(`${await buffer(await node.readFile('photos/2', photo))}`).toBe('photo 2')
+    expect(await text(await node.readFile('photos/2', photo))).toBe('photo 2')
   }
 })
 
