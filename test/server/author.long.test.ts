@@ -106,14 +106,16 @@ test('a delete too large for one commit records its author in each tombstone', a
 })
 
 const plain: Entry = { path: 'a', created: 1n, updated: 2n, origin: 'shop', data: '1' }
+/** An entry names a node as `via` only if that node has relayed the write of another origin. */
+const ofDevice: Entry = { ...plain, origin: 'client.till' }
 
 test.each([{ by: 'Zoë' }, { via: 'shop' }, { by: 'ada', via: 'shop' }])(
   'the author %j survives the codec and a new timestamp, and changes no digest',
   (author) => {
-    const entry = { ...plain, ...author }
+    const entry = { ...ofDevice, ...author }
     expect(readEntry(unpack(pack(entryTuple(entry))))).toStrictEqual(entry)
     expect(restamped(entry, 5n)).toStrictEqual({ ...entry, updated: 5n })
-    expect(fingerprint(entry, String)).toBe(fingerprint(plain, String))
+    expect(fingerprint(entry, String)).toBe(fingerprint(ofDevice, String))
   },
 )
 
