@@ -67,7 +67,7 @@ test(
     const page = await (await Browser.open()).visit(`${(await costlyOffice()).url}/#sync`)
     await expect
       .poll(() => page.evaluate(`document.body.innerText.replace(/\\s+/g, ' ')`))
-      .toMatch(/van prices\/\* (9\d\.\d kB) 0 B 0 B \1 \1/)
+      .toMatch(/van prices\/\* (9\d kB) 0 B 0 B \1 \1/)
   },
 )
 
