@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 
 /** The navigation state of the page. The URL's fragment holds it, so it can be bookmarked and reaches no server log. */
 export interface Route {
@@ -73,7 +73,8 @@ export function clearRoute(): void {
 
 export function useRoute(): Route {
   const [place, setPlace] = useState(() => placeOf(location.hash))
-  useEffect(() => {
+  // A plain effect would start to listen only after the paint, and miss a change until then.
+  useLayoutEffect(() => {
     const moved = (): void => setPlace(placeOf(location.hash))
     addEventListener('hashchange', moved)
     return () => removeEventListener('hashchange', moved)

@@ -289,6 +289,24 @@ test(
   },
 )
 
+test('in Chromium: a link is followed also before the page of a new session is painted', async (context) => {
+  const visitor = await Visitor.open(context)
+  const tokenFile = `${scratchDir()}/tokens.json`
+  const rights = [{ verbs: ['read'], paths: ['**'] }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'guest', token: GUEST, rights }] }))
+  const { url } = await builtNode({ tokenFile })
+  const dashboard = await visitor.visit(url)
+  await dashboard.page.getByRole('textbox', { name: 'Token' }).fill(GUEST)
+  await dashboard.page.evaluate(`
+    new MutationObserver((_, observer) => {
+      observer.disconnect()
+      history.replaceState(null, '', '#data?open=notes/a')
+      dispatchEvent(new HashChangeEvent('hashchange'))
+    }).observe(document.body, { childList: true, subtree: true })
+    document.querySelector('form[aria-label=Token]').requestSubmit()`)
+  await dashboard.entry.getByText('notes/a').first().waitFor()
+})
+
 test('in Chromium: schemas are shown, and what one refuses is said', async (context) => {
   const visitor = await Visitor.open(context)
   const schema = { type: 'object', required: ['user'] }
