@@ -166,12 +166,17 @@ test(
     await doubleTap(ada.page.locator(tags).first(), () => ada.texts(tags).toHaveLength(1))
     await ada.enter('Title', '   ')
     const long = 'w'.repeat(80)
+    await ada.enter('Due', '0027-01-01')
+    await ada.page.getByLabel('Add a tag').fill('half')
+    // A switch to another window does not end the tag.
+    await ada.page.getByLabel('Add a tag').dispatchEvent('focusout')
     await ada.page.getByLabel('Add a tag').fill(long)
     await ada.press('Close')
     await ada.shows(long)
     await expectToFit(ada.page)
     await ada.press('Redesign')
     await ada.texts(tags).toHaveLength(2)
+    expect(await ada.page.getByLabel('Due').inputValue()).toMatch(/^20/)
     await ada.texts('.item label').toEqual(items)
     await ada.enter('Description', 'By Ada.')
     await expectToFit(ada.page)
@@ -229,6 +234,44 @@ test(
     const client = connected(link, { token })
     for (const kind of ['checklists', 'texts'])
       expect(await client.list(`teams/design/${kind}/3/*`)).toEqual([])
+    expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
+  },
+)
+
+test(
+  'in Chromium: the team can read what was added to a description that an offline user has deleted',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const { link } = await start(dir, { PORT: '0' })
+    const ada = await signedIn(dir, link, 'ada', PHONE)
+    const bob = await signedIn(dir, link, 'bob', PHONE)
+    await ada.page.getByRole('switch').click()
+    await ada.shows(/^Available offline/)
+    await ada.press('Redesign')
+    await ada.enter('Description', 'By Ada.')
+    await ada.press('Close')
+    await bob.press('Redesign')
+    await bob.shows('By Ada.')
+    await ada.page.evaluate('navigator.serviceWorker.ready')
+    await ada.browser.context.setOffline(true)
+    await ada.page.reload()
+    await ada.press('Redesign')
+    await ada.press('Delete task')
+    await ada.texts('#doing strong').toEqual(['Interview five customers'])
+
+    const client = connected(link, { token: await bob.page.evaluate<string>('localStorage.token') })
+    const countParts = async () => (await client.list('teams/design/texts/3/*')).length
+    const parts = await countParts()
+    await bob.page.getByLabel('Description').pressSequentially('By Bob.')
+    await bob.press('Close')
+    await expect.poll(countParts, PATIENCE).toBeGreaterThan(parts)
+    await bob.shows(/^Online$/)
+    await ada.browser.context.setOffline(false)
+    await ada.shows('Your deletion has missed a newer change in Redesign the checkout.')
+    await ada.page.reload()
+    await ada.texts('q').toEqual([expect.stringContaining('By Bob.')])
+    await expectToFit(ada.page)
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
   },
 )

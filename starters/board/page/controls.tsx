@@ -7,6 +7,7 @@ interface FieldProps {
   label: string
   value: string | undefined
   type?: string
+  min?: string
   required?: boolean
   save(value: string): Promise<unknown>
 }
@@ -49,7 +50,8 @@ export function AddInput({ label, add }: { label: string; add(text: string): Pro
         autoComplete="off"
         value={text}
         onChange={({ target }) => setText(target.value)}
-        onBlur={submit}
+        // The input stays the active element while the user is in another window.
+        onBlur={(event) => event.target !== document.activeElement && submit(event)}
       />
     </form>
   )

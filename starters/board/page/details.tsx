@@ -48,7 +48,15 @@ export function Details({ team, id, onClose }: { team: string; id: string; onClo
             ))}
           </select>
         </label>
-        <Field label="Due" type="date" value={task.due} save={(due) => edit({ due })} required />
+        <Field
+          label="Due"
+          type="date"
+          // The input takes "27" for the year 0027.
+          min="2000-01-01"
+          value={task.due}
+          save={(due) => edit({ due })}
+          required
+        />
       </div>
       <h3>Tags</h3>
       <div className="row">

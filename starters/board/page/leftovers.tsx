@@ -33,7 +33,7 @@ export function Leftovers({ team }: { team: string }) {
 type LeftoverProps = { team: string; id: string; title: string; items: string[]; paths: string[] }
 
 function Leftover({ team, id, title, items, paths }: LeftoverProps) {
-  // A later edit of the task overrules its deletion.
+  // An operator may have brought the task back.
   const task = useWatch(client, `teams/${team}/tasks/${id}`)
   if (!task.complete || task.value) return null
   function discard() {
@@ -59,11 +59,20 @@ function Text({ path }: { path: string }) {
   const [text, setText] = useState('')
   useEffect(() => {
     const doc = new Y.Doc()
-    const body = doc.getText('body')
-    body.observe(() => setText(body.toString()))
+    doc.on('afterTransaction', () => setText(readText(doc)))
     const provider = new SkerryProvider(client, path, doc)
     openTexts.set(provider, path)
     return () => void closeText(provider)
   }, [path])
   return text && <q>{text}</q>
+}
+
+/** Yjs holds back the edits of a text that it lacks, such as a deleted one. This appends their characters. */
+function readText(doc: Y.Doc): string {
+  let text = doc.getText('body').toString()
+  const heldBack = doc.store.pendingStructs?.update
+  for (const struct of heldBack ? Y.decodeUpdateV2(heldBack).structs : [])
+    if (struct instanceof Y.Item && struct.content instanceof Y.ContentString)
+      text += struct.content.str
+  return text
 }

@@ -113,14 +113,21 @@ function LostEdits() {
     <p role="alert">
       {edits.map(({ path, data, isMine }, at) => (
         <span key={at}>
-          {isMine ? 'A newer change has replaced yours' : "You have replaced somebody else's edit"}{' '}
-          in <Title path={path} />.
+          {describeLoss(data, isMine)} in <Title path={path} />.
           <Values path={path} data={data} />
         </span>
       ))}
       <button onClick={dismiss}>OK</button>
     </p>
   )
+}
+
+function describeLoss(data: unknown, isMine: boolean): string {
+  if (!isMine) return "You have replaced somebody else's edit"
+  // The only batch is the deletion of a task.
+  return Array.isArray(data)
+    ? 'Your deletion has missed a newer change'
+    : 'A newer change has replaced yours'
 }
 
 /** Shows the fields of a write in the words of the form. */
