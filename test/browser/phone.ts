@@ -19,13 +19,13 @@ export function answerDialogs(page: Page, alerts: string[]): void {
  */
 export async function doubleTap(button: Locator, changed: () => Promise<unknown>): Promise<void> {
   const page = button.page()
-  await button.scrollIntoViewIfNeeded()
-  const { x, y, width, height } = (await button.boundingBox())!
-  const tap = () => page.touchscreen.tap(x + width / 2, y + height / 2)
-  await tap()
+  // The page may replace the button at any moment, so its box can't be measured beforehand.
+  await page.evaluate("addEventListener('pointerdown', ({ x, y }) => (window.tapped = { x, y }))")
+  await button.tap()
+  const { x, y } = await page.evaluate<{ x: number; y: number }>('tapped')
   await changed()
   declining.add(page)
-  await tap()
+  await page.touchscreen.tap(x, y)
   // A page answers only once its question is closed.
   await page.evaluate('new Promise(requestAnimationFrame)')
   declining.delete(page)

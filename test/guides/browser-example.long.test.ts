@@ -65,6 +65,7 @@ test('examples/browser merges offline changes', { timeout: 180_000 }, async (con
     await press(bob, 'Add')
     if (name.trim()) await shows(bob, name)
   }
+  await shows(ada, long)
   await expectToFit(bob)
   const rows = bob.getByRole('listitem')
   expect(await rows.count()).toBe(4)
