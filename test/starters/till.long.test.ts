@@ -19,6 +19,7 @@ import { runningNode } from '../server/running.ts'
 import { freePort } from '../support/free-port.ts'
 import { folderWith } from '../server/app-folder.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { expectToFit, PHONE } from '../browser/phone.ts'
 import { checkTypes, imitateSafari, newProject, signIn, start } from './project.ts'
 
 shareChromium()
@@ -69,7 +70,7 @@ test(
     }
     await skerry('person add ada --role cashier --at north/* --password-stdin', passwordOf('ada'))
     const office = await runningNode({ id: 'office', tokenFile, history: { 'sales/*': 1 } })
-    await office.state.set('articles/tea', { name: 'Tea', cents: 280 })
+    await office.state.set('articles/tea', { name: `Tea${'a'.repeat(80)}`, cents: 280 })
     await office.state.set('stock/tea', { left: 20 })
     const { shop, line } = await shopOf(office, 'shop', { app: await builtPage() })
     await expect.poll(() => shop.state.list('*/tea')).toHaveLength(2)
@@ -77,12 +78,14 @@ test(
     await skerry('person remove ada')
     await expect.poll(() => office.status().people?.followers).toMatchObject([{ outdated: true }])
 
-    const browser = await Browser.open()
+    const browser = await Browser.open(PHONE)
     const page = await browser.visit(shop.url)
     const shows = (text: string) => page.getByText(text).waitFor(PATIENCE)
     await signIn(page, 'ada')
     await shows('No news from the office')
-    for (const name of ['Tea', 'Pay']) await page.getByRole('button', { name }).click()
+    await page.getByRole('button', { name: 'Tea' }).click()
+    await expectToFit(page)
+    await page.getByRole('button', { name: 'Pay' }).click()
     await expect.poll(() => shop.state.list('sales/*')).toHaveLength(1)
 
     line.heal()
