@@ -48,7 +48,7 @@ const everyRun: TestUserConfig = {
   // Half of the work would be to start processes and load the same modules again: files share them.
   isolate: false,
   // Keep compiled modules between runs: compiling is a third of a run of a few files.
-  experimental: { fsModuleCache: true },
+  fsModuleCache: true,
   // More than there are cores, since tests wait for leases, processes and sockets half of the time.
   // Further ones only load and optimise the same code again, and bring each test closer to its timeouts.
   maxWorkers: availableParallelism() + 2,

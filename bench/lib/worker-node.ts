@@ -55,6 +55,6 @@ await worker.run(async (key, { signal, epoch, checkpoint }) => {
 
 process.on('message', () => process.send!(report()))
 process.once('SIGTERM', () => {
-  void node.close().then(() => process.send!({ ...report(), runs }, () => process.disconnect()))
+  void node.close().then(() => process.send!({ ...report(), runs }, () => process.disconnect!()))
 })
 process.send!(report())

@@ -9,7 +9,7 @@ import { at, started, working } from './virtual.ts'
 const CLOSED = { code: 'SKERRY_CLUSTER_CLOSED' }
 
 test('the options have the defaults of the manual, also where they are given as undefined', () => {
-  expect(createCluster({ id: 'a', slots: undefined as never }).options).toEqual({
+  expect(createCluster({ id: 'a', slots: undefined }).options).toEqual({
     ...{ id: 'a', name: 'my-cluster', prefix: 'skerry', monitor: true, leaseMs: 10_000 },
     ...{ heartbeatIntervalMs: 30_000, heartbeatTimeoutMs: 5000 },
     ...{ heartbeatConcurrency: 16, heartbeatMaxFailures: 3 },

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { createRing } from '../../src/cluster/ring/create.ts'
@@ -24,9 +24,9 @@ const change = fc.record({
   weight: fc.constantFrom(0.5, 1, 1, 1, 2, 3),
 })
 
-test('through any history: bounded, nobody gone owns, and no move without need', () => {
+test('through any history: bounded, nobody gone owns, and no move without need', async () => {
   const history = fc.array(change, { minLength: 1, maxLength: 30 })
-  fc.assert(
+  await fc.assert(
     fc.property(history, (changes) => {
       let owners: string[] = new Array<string>(SLOTS).fill(NOBODY)
       const nodes = new Map<string, Share>()
@@ -67,9 +67,9 @@ function checkMoves(before: readonly string[], after: readonly string[]): void {
   expect(moved.filter((slot) => takers.has(before[slot]))).toEqual([])
 }
 
-test('equal weights, any joins and leaves: nobody has two slots more than another', () => {
+test('equal weights, any joins and leaves: nobody has two slots more than another', async () => {
   const steps = fc.array(fc.nat({ max: 12 }), { minLength: 1, maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (indexes) => {
       let owners: string[] = new Array<string>(100).fill(NOBODY)
       const nodes = new Map<string, Share>()
@@ -95,10 +95,10 @@ test('moves name every slot that changed, once', () => {
   ])
 })
 
-test('slots survive their text', () => {
+test('slots survive their text', async () => {
   expect(formatSlots([0, 1, 2, 5, 7, 8])).toBe('0-2,5,7-8')
   const sets = fc.uniqueArray(fc.nat({ max: 300 })).map((slots) => slots.sort((a, b) => a - b))
-  fc.assert(
+  await fc.assert(
     fc.property(sets, (slots) => {
       expect(parseSlots(formatSlots(slots), 301)).toEqual(slots)
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   entryFault,
@@ -41,8 +41,8 @@ const entries: fc.Arbitrary<Entry> = fc.record({
 })
 
 describe('packing', () => {
-  test('gives back what went in', () => {
-    fc.assert(
+  test('gives back what went in', async () => {
+    await fc.assert(
       fc.property(packables, (value) => {
         // -0 travels as 0, and bytes may come back as a Buffer: neither is a difference to us.
         expect(plain(unpack(pack(value)))).toEqual(plain(value))
@@ -51,16 +51,16 @@ describe('packing', () => {
     )
   })
 
-  test('keeps 64-bit integers exact', () => {
-    fc.assert(
+  test('keeps 64-bit integers exact', async () => {
+    await fc.assert(
       fc.property(int64, (timestamp) => {
         expect(readTimestamp(unpack(pack(timestamp)), 'stamp')).toBe(timestamp)
       }),
     )
   })
 
-  test('gives back entries, overruling ones included', () => {
-    fc.assert(
+  test('gives back entries, overruling ones included', async () => {
+    await fc.assert(
       fc.property(entries, fc.boolean(), (fields, overrules) => {
         const entry: Entry = overrules ? { ...fields, overrules } : fields
         expect(readEntry(unpack(pack(entryTuple(entry))))).toEqual(entry)
@@ -88,7 +88,7 @@ describe('packing', () => {
 })
 
 describe('hostile bytes', () => {
-  test('throw nothing but SKERRY_CODEC_INVALID', () => {
+  test('throw nothing but SKERRY_CODEC_INVALID', async () => {
     const some = fc.oneof(
       fc.uint8Array({ maxLength: 64 }),
       // What looks like structures, extensions and lengths is likelier to go deep.
@@ -112,7 +112,7 @@ describe('hostile bytes', () => {
         )
         .map((bytes) => Uint8Array.from(bytes)),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(some, (bytes) => {
         try {
           readEntry(unpack(bytes))

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   compareVersions,
@@ -51,8 +51,8 @@ describe('the order of versions', () => {
     expect(order(one, two)).toBe(hash('1') < hash('2') ? -1 : 1)
   })
 
-  test('is total: antisymmetric, transitive, and equal only for equal versions', () => {
-    fc.assert(
+  test('is total: antisymmetric, transitive, and equal only for equal versions', async () => {
+    await fc.assert(
       fc.property(versions, versions, versions, (a, b, c) => {
         expect(order(a, b) + order(b, a)).toBe(0)
         if (order(a, b) <= 0 && order(b, c) <= 0) expect(order(a, c)).toBeLessThanOrEqual(0)
@@ -62,8 +62,8 @@ describe('the order of versions', () => {
     )
   })
 
-  test('makes merging commutative, associative and idempotent', () => {
-    fc.assert(
+  test('makes merging commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(versions, versions, versions, (a, b, c) => {
         expect(merge(a, b)).toEqual(merge(b, a))
         expect(merge(merge(a, b), c)).toEqual(merge(a, merge(b, c)))
@@ -101,7 +101,7 @@ describe('an entry', () => {
     expect(parseEntry(text, undefined, 'n')).toEqual(entry)
   })
 
-  test('survives the way to JSON and back', () => {
+  test('survives the way to JSON and back', async () => {
     const entries = fc.record({
       path: fc.constantFrom('a', 'a/b-c/d.e'),
       created: fc.bigInt(0n, 2n ** 63n - 1n),
@@ -109,7 +109,7 @@ describe('an entry', () => {
       origin: fc.constantFrom('', 'n'),
       data: fc.json(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(entries, (entry) => {
         expect(parseEntry(entryJson(entry), undefined, entry.origin)).toEqual(entry)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { HashTree, hashOfPath } from '../../src/core/hash-tree.ts'
 
@@ -10,9 +10,9 @@ test('the hashes are those that released nodes and clients compute', () => {
   expect([hashOfPath(path), tree.sums('')[7]]).toEqual([958_368_030, 'lru1uevyh'])
 })
 
-test('after any changes, a tree equals one that was built from the remaining entries', () => {
+test('after any changes, a tree equals one that was built from the remaining entries', async () => {
   const change = fc.tuple(fc.nat(2000), fc.option(fc.string()))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 1, maxLength: 1500, size: 'max' }), (changes) => {
       const [tree, fresh, model] = [new HashTree(), new HashTree(), new Map<string, string>()]
       for (const [n, data] of changes) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
@@ -97,7 +97,7 @@ describe('a hybrid clock', () => {
     expect(clock.mark).toBe(NOON + 60n * MINUTE + 1n)
   })
 
-  test('mints strictly growing timestamps, above all it observed, whatever the wall clock does', () => {
+  test('mints strictly growing timestamps, above all it observed, whatever the wall clock does', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({
@@ -113,7 +113,7 @@ describe('a hybrid clock', () => {
       ),
       { maxLength: 60 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         const { wall, clock } = clockAt(NOON)
         let floor = 0n

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { copyOf, isolated } from '../../src/core/isolated.ts'
 
@@ -13,7 +13,7 @@ function watchOf<V>(value: V) {
 
 test.each([5, 1005])(
   'a list of %i follows inserts, deletes, changes and moves, though the app reverses and empties it',
-  (length) => {
+  async (length) => {
     const step = fc.tuple(fc.nat(), fc.nat(), fc.constantFrom('add', 'delete', 'change', 'move'))
     const property = fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
       const { source, read } = watchOf(Array.from({ length }, (_, n) => entry(n, { n })))
@@ -34,7 +34,7 @@ test.each([5, 1005])(
         )
       }
     })
-    fc.assert(property, { numRuns: 30 })
+    await fc.assert(property, { numRuns: 30 })
   },
 )
 

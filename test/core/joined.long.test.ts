@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Joining, MAX_JOINED, separated } from '../../src/core/protocol/joined.ts'
 
@@ -10,14 +10,14 @@ function messagesOf(texts: readonly string[]): string[] {
   return messages
 }
 
-test('joined texts come apart again, whatever is in them', () => {
+test('joined texts come apart again, whatever is in them', async () => {
   const text = fc
     .string({ unit: 'binary' })
     .map((data) => `{"data":${JSON.stringify(data)}}\n1 2\n`)
   const property = fc.property(fc.array(text), (texts) => {
     expect(messagesOf(texts).flatMap(separated)).toEqual(texts)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a text alone is sent as it is, and an answer or a request is no joined message', () => {

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
 import { scanData, scanEntry, scanJson, scanRequest } from '../../src/core/json-scan.ts'
@@ -13,7 +13,7 @@ function isTaken(check: (text: string) => unknown, text: string): boolean {
   }
 }
 
-test('a scan takes the very texts that JSON.parse takes', () => {
+test('a scan takes the very texts that JSON.parse takes', async () => {
   const texts = fc.oneof(
     fc.string({ unit: fc.constantFrom(...'{}[]",:\\ \n\t01.-+eEutrflasn\u0001é') }),
     fc.json(),
@@ -26,7 +26,7 @@ test('a scan takes the very texts that JSON.parse takes', () => {
         return text.slice(0, place) + char + text.slice(place + 1)
       }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       expect(isTaken(scanJson, text)).toBe(isTaken(JSON.parse, text))
     }),

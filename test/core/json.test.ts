@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   assertJson,
@@ -27,12 +27,12 @@ const spaced = fc
 const hostile = 'a,]}{["\\" \u2028'
 
 describe('fields of an object', () => {
-  test('agree with JSON.parse', () => {
+  test('agree with JSON.parse', async () => {
     const values = fc.dictionary(
       fc.oneof(fc.string(), fc.constantFrom('', '__proto__', hostile)),
       spaced,
     )
-    fc.assert(
+    await fc.assert(
       fc.property(values, fc.constantFrom('', ' ', '\n'), (fields, blank) => {
         const text = `{${Object.entries(fields)
           .map(([key, value]) => `${blank}${JSON.stringify(key)}${blank}:${blank}${value}${blank}`)
@@ -73,8 +73,8 @@ describe('fields of an object', () => {
 })
 
 describe('elements of an array', () => {
-  test('agree with JSON.parse', () => {
-    fc.assert(
+  test('agree with JSON.parse', async () => {
+    await fc.assert(
       fc.property(fc.array(spaced), (values) => {
         const text = `[${values.join(',')}]`
         const parsed = JSON.parse(text) as unknown[]
@@ -107,13 +107,13 @@ describe('hostile JSON', () => {
     }
   })
 
-  test('of any text throws nothing but SKERRY_JSON_INVALID', () => {
+  test('of any text throws nothing but SKERRY_JSON_INVALID', async () => {
     const texts = fc.oneof(
       fc.string(),
       fc.string({ unit: fc.constantFrom(...'{}[]",:\\ \n01-eutrflasn') }),
       fc.json().chain((text) => fc.nat(text.length).map((end) => text.slice(0, end))),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         for (const cut of [jsonMembers, jsonElements, assertJson]) {
           try {
@@ -164,8 +164,8 @@ describe('int64', () => {
     '1'.repeat(1e6),
   ])('%.30s is refused', (text) => expect(() => parseInt64(text)).toThrow(invalid))
 
-  test('every int64 is read back', () => {
-    fc.assert(
+  test('every int64 is read back', async () => {
+    await fc.assert(
       fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), (value) => {
         expect(parseInt64(String(value))).toBe(value)
       }),
@@ -197,7 +197,7 @@ describe('comparing', () => {
     expect(equalJson(a, b)).toBe(false)
   })
 
-  test('agrees with the comparison of parsed values', () => {
+  test('agrees with the comparison of parsed values', async () => {
     const { json } = fc.letrec<{ json: string }>((tie) => {
       const field = fc.tuple(fc.constantFrom('a', '\\u0061', 'b'), tie('json'))
       return {
@@ -216,11 +216,13 @@ describe('comparing', () => {
       json,
       (a, b) => equalJson(a, b) === isDeepStrictEqual(JSON.parse(a), JSON.parse(b)),
     )
-    fc.assert(check, { numRuns: 5000 })
+    await fc.assert(check, { numRuns: 5000 })
   })
 
-  test('holds for any value written in another way, and for deep and long ones', () => {
-    fc.assert(fc.property(spaced, (text) => equalJson(text, JSON.stringify(JSON.parse(text)))))
+  test('holds for any value written in another way, and for deep and long ones', async () => {
+    await fc.assert(
+      fc.property(spaced, (text) => equalJson(text, JSON.stringify(JSON.parse(text)))),
+    )
     const deep = '['.repeat(100_000) + ']'.repeat(100_000)
     expect(equalJson(deep, ` ${deep}`)).toBe(true)
     const long = JSON.stringify('x'.repeat(5_000_000))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { FastifyReply } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { scanData, scanJson } from '../../src/core/json-scan.ts'
@@ -42,7 +42,7 @@ test('a long answer is not encoded for a caller that has gone', async () => {
   await expect.poll(() => sent.mock.calls.map(([body]) => (body as string).length)).toEqual([0])
 })
 
-test('a long string is checked as JSON.parse does', () => {
+test('a long string is checked as JSON.parse does', async () => {
   const strings = textsOf('x', '😀', '\\\\', '\\"', '\\n', '\\u00e9', '\\ud83d\\ude00', ']')
   const check = fc.property(strings, fc.constantFrom('\n', '\\u0g', '\\x', '"'), (text, fault) => {
     for (const json of [`"${text}"`, `["${text}",{"a":"${text}"}]`]) {
@@ -51,19 +51,19 @@ test('a long string is checked as JSON.parse does', () => {
     for (const json of [`"${text}`, `"${text}${fault}"`, `["${text}"1]`])
       expect(() => scanData(json)).toThrow('unexpected')
   })
-  fc.assert(check, { numRuns: 300 })
+  await fc.assert(check, { numRuns: 300 })
 })
 
-test('a string ends where it should, however many escapes it has', () => {
+test('a string ends where it should, however many escapes it has', async () => {
   const units = fc.constantFrom('x', '\\\\', '\\"', '\\"'.repeat(1023), '\\n'.repeat(3000))
   const check = fc.property(fc.string({ unit: units }), (text) => {
     expect(stringEnd(`["${text}","a"]`, 1)).toBe(text.length + 3)
     for (const cut of [`"${text}`, `"${text}\\`]) expect(stringEnd(cut, 0)).toBe(cut.length)
   })
-  fc.assert(check, { numRuns: 500 })
+  await fc.assert(check, { numRuns: 500 })
 })
 
-test('each level of a deep value must end with its own kind of bracket', () => {
+test('each level of a deep value must end with its own kind of bracket', async () => {
   const levels = fc.array(fc.boolean(), { minLength: 1, maxLength: 200, size: 'max' })
   const check = fc.property(levels, fc.nat(), (areObjects, pick) => {
     const open = areObjects.map((isObject) => (isObject ? '{"a":[],"b":' : '[{},')).join('')
@@ -73,10 +73,10 @@ test('each level of a deep value must end with its own kind of bracket', () => {
     closers[at] = closers[at] === '}' ? ']' : '}'
     expect(() => scanJson(`${open}1${closers.join('')}`)).toThrow('unexpected')
   })
-  fc.assert(check)
+  await fc.assert(check)
 })
 
-test('texts with an equal start are compared by value', () => {
+test('texts with an equal start are compared by value', async () => {
   const part = fc.constantFrom(
     '1',
     '1.0',
@@ -94,12 +94,13 @@ test('texts with an equal start are compared by value', () => {
     fc.array(part, { maxLength: 3 }),
     part,
     part,
-    (length, both, ...last) => {
+    (length, both, first, second) => {
       const head = `"${'x'.repeat(length)}"`
-      const [a, b] = last.map((one) => `[${[head, ...both, one].join()}] `) as [string, string]
+      const a = `[${[head, ...both, first].join()}] `
+      const b = `[${[head, ...both, second].join()}] `
       const isEqual = JSON.stringify(JSON.parse(a)) === JSON.stringify(JSON.parse(b))
       expect(isSameInOrder(a, b)).toBe(isEqual)
     },
   )
-  fc.assert(check, { numRuns: 300 })
+  await fc.assert(check, { numRuns: 300 })
 })

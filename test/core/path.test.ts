@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   assertKey,
@@ -183,8 +183,8 @@ describe('matching', () => {
     expect(matches(pattern, path)).toBe(covered)
   })
 
-  test('agrees with a regular expression', () => {
-    fc.assert(
+  test('agrees with a regular expression', async () => {
+    await fc.assert(
       fc.property(globs, paths, (glob, path) => {
         const expression = new RegExp(`^${glob.replaceAll('.', '\\.').replaceAll('*', '[^/]+')}$`)
         expect(matches(glob, path)).toBe(expression.test(path))
@@ -215,8 +215,8 @@ describe('the intersection', () => {
     expect(intersect(b, a)).toBe(both)
   })
 
-  test('covers exactly what both cover', () => {
-    fc.assert(
+  test('covers exactly what both cover', async () => {
+    await fc.assert(
       fc.property(keys, keys, paths, (a, b, path) => {
         const both = intersect(a, b)
         const covered = both !== undefined && matches(both, path)
@@ -236,9 +236,9 @@ describe('shared keys', () => {
     expect(sharedKeys(['a'], ['b'])).toEqual([])
   })
 
-  test('are the same list on both sides, and cover exactly what both sides cover', () => {
+  test('are the same list on both sides, and cover exactly what both sides cover', async () => {
     const lists = fc.array(keys, { maxLength: 5 })
-    fc.assert(
+    await fc.assert(
       fc.property(lists, lists, paths, (mine, theirs, path) => {
         const shared = sharedKeys(mine, theirs)
         expect(sharedKeys(theirs, mine)).toEqual(shared)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { covers, EVERYTHING, sharedKeys } from '../../src/core/path.ts'
 import { isCovered } from '../../src/core/patterns.ts'
@@ -12,18 +12,18 @@ const pattern = fc.oneof(
 )
 const patterns = fc.array(pattern, { minLength: 6, maxLength: 20 })
 
-test('a lookup among many patterns equals a test of each', () => {
+test('a lookup among many patterns equals a test of each', async () => {
   const property = fc.property(patterns, patterns, (inners, wider) => {
     for (const inner of inners)
       expect(isCovered(inner, wider)).toBe(wider.some((outer) => covers(outer, inner)))
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
-test('shared keys leave out just those that another covers', () => {
+test('shared keys leave out just those that another covers', async () => {
   const property = fc.property(patterns, (keys) => {
     const widest = keys.filter((key) => !keys.some((other) => other !== key && covers(other, key)))
     expect(sharedKeys(keys, [EVERYTHING])).toEqual([...new Set(widest)].sort())
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

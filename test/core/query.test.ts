@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { fieldsOf } from '../../src/core/query/fields.ts'
 import { keyOf, keyOfJson } from '../../src/core/query/key.ts'
@@ -90,10 +90,10 @@ test('groups are sorted, the one without a value first, and sums lose no small a
   expect(() => new Tally({ groupBy: 'a:b' }, invalidRange)).toThrow('groupBy')
 })
 
-test('a long text is compared by its first 1,024 characters, however they are written', () => {
+test('a long text is compared by its first 1,024 characters, however they are written', async () => {
   const unit = fc.constantFrom('a', '\\"', '\\\\', '\\u00e9', '\\n', '😀', '\u2028', '\\\\u')
   const texts = fc.tuple(fc.integer({ min: 1010, max: 1026 }), fc.array(unit, { maxLength: 20 }))
-  fc.assert(
+  await fc.assert(
     fc.property(texts, ([count, units]) => {
       const json = `"${'x'.repeat(count)}${units.join('')}"`
       expect(keyOfJson(json)).toBe((JSON.parse(json) as string).slice(0, 1024))

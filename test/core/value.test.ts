@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { jsonOf } from '../../src/core/value.ts'
 
-test('a plain value is written as JSON, without fields that are undefined', () => {
+test('a plain value is written as JSON, without fields that are undefined', async () => {
   const values = fc.object({
     values: [
       fc.string(),
@@ -13,7 +13,7 @@ test('a plain value is written as JSON, without fields that are undefined', () =
     ],
     maxDepth: 4,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.string(), (value, name) => {
       fc.pre(!/Infinity/.test(JSON.stringify(flat(value))))
       const text = jsonOf({ ...value, [`${name}?`]: undefined })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { matches } from '../../src/core/path.ts'
 import { groupOf, SortedPaths } from '../../src/features/dashboard/server/sorted-paths.ts'
@@ -27,8 +27,8 @@ function expectSame(paths: SortedPaths, model: ReadonlySet<string>): void {
   expect(paths.groups.size).toBe(groups.size)
 }
 
-test('sorted paths are those of a sorted set after any changes', () => {
-  fc.assert(
+test('sorted paths are those of a sorted set after any changes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const [paths, model] = [new SortedPaths(), new Set<string>()]
       for (const { add, remove, removeAll } of steps as Record<string, string | undefined>[]) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from './sim/env.ts'
 import { createKeyGenerator, keyAt, keyTimeMs } from '../../src/events/log/key.ts'
@@ -108,9 +108,9 @@ describe('keys', () => {
     expect(keyTimeMs('20130927T005240652508858176')).toBe(Date.UTC(2013, 8, 27, 0, 52, 40, 652))
   })
 
-  test('name every moment that there is, and no other', () => {
+  test('name every moment that there is, and no other', async () => {
     const moments = fc.integer({ min: -62_135_596_800_000, max: 253_402_300_799_999 })
-    fc.assert(
+    await fc.assert(
       fc.property(moments, (timeMs) => {
         const iso = new Date(timeMs).toISOString().replace(/[-:.Z]/g, '')
         expect(keyAt(timeMs)).toBe(`${iso}000000000`)
@@ -127,9 +127,9 @@ describe('keys', () => {
     }
   })
 
-  test('grow, whatever the clock does, and differ between the processes of a node', () => {
+  test('grow, whatever the clock does, and differ between the processes of a node', async () => {
     const clock = fc.array(fc.integer({ min: -5_000, max: 5_000 }), { minLength: 1, maxLength: 50 })
-    fc.assert(
+    await fc.assert(
       fc.property(clock, fc.integer({ min: 1, max: 4_194_304 }), (steps, process) => {
         let nowUs = 1_767_225_600_000_000n
         const env = { now: () => nowUs * 1_000n }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from './sim/env.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
@@ -175,8 +175,8 @@ const location = fc.oneof(
 const topology = fc.dictionary(fc.string({ minLength: 1 }), location, { maxKeys: 12 })
 
 describe('always', () => {
-  test('replicas are distinct, as many as there can be, and those by name come first', () => {
-    fc.assert(
+  test('replicas are distinct, as many as there can be, and those by name come first', async () => {
+    await fc.assert(
       fc.property(topology, fc.nat(8), fc.nat(4), fc.nat(4), (locations, count, zones, regions) => {
         const list = peers(locations)
         const strategy = { otherZoneReplicas: zones, otherRegionReplicas: regions }
@@ -198,8 +198,8 @@ describe('always', () => {
     )
   })
 
-  test('the order in which peers were added changes nothing', () => {
-    fc.assert(
+  test('the order in which peers were added changes nothing', async () => {
+    await fc.assert(
       fc.property(topology, fc.nat(5), (locations, count) => {
         const list = peers(locations)
         const strategy = { otherZoneReplicas: 1, otherRegionReplicas: 1 }

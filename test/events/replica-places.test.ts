@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { VirtualEnv } from './sim/env.ts'
 import { locationFrom } from './sim/node.ts'
@@ -28,8 +28,8 @@ const wish = fc.record({
   replicationStrategy: fc.record({ otherZoneReplicas: fc.nat(3), otherRegionReplicas: fc.nat(3) }),
 })
 
-test('on any map, every node plans the same copies, and with them the event is where a put places it', () => {
-  fc.assert(
+test('on any map, every node plans the same copies, and with them the event is where a put places it', async () => {
+  await fc.assert(
     fc.property(map, wish, fc.string(), (nodes, options, key) => {
       const holders = nodes.filter(({ has }) => has)
       const held = holders.map(({ id }) => id)

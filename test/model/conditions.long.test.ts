@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Read, Where } from './model.ts'
 import { watch, weighted, writes } from './programs.ts'
 import type { Step } from './run.ts'

@@ -1,5 +1,5 @@
 import { cpSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect } from '../../src/client.ts'
@@ -249,7 +249,7 @@ test.each(seeds)(
   'counters stay exact through an upgrade, an import and a restore, seed %i',
   { timeout: 300_000 },
   async (seed) => {
-    const days = fc.sample(steps, { seed, numRuns: 5, unbiased: true })
+    const days = await fc.sample(fc.noBias(steps), { seed, numRuns: 5 })
     const { office, south, fleet, link, cut } = await open('south')
     const day = async (when: string, morning?: () => Promise<unknown>) => {
       await cut()
@@ -282,7 +282,7 @@ test.each(
   'additions add up through an office of %s, seed %i',
   { timeout: 300_000 },
   async (commit, seed) => {
-    const [first, second] = fc.sample(steps, { seed, numRuns: 2, unbiased: true })
+    const [first, second] = await fc.sample(fc.noBias(steps), { seed, numRuns: 2 })
     const { fleet, link, cut } = await open('office', commit)
     await fleet.trade(first!)
     await fleet.agrees('while linked')

@@ -1,5 +1,5 @@
 /** A device reads windows, pages and single messages of a growing chat, and answers from them offline. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Client, ClientError, ListQuery } from '../../src/client.ts'
 import { connected } from '../client/connected.ts'
@@ -116,7 +116,7 @@ test.each<[Read, number, Read | null, boolean]>([
 test('a complete list has no gap, nor has a count after windows and pages', async () => {
   const step = fc.tuple(fc.nat(6), fc.option(fc.constantFrom(...READS)), fc.boolean())
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 2, maxLength: 8 }),
       async (steps) => void (await play(steps)),
     ),

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import type { ClientError, ClientOptions, Entry } from '../../src/client.ts'
 import { Cutter } from '../browser/cutter.ts'
@@ -14,7 +14,7 @@ import { commands, reads, weighted } from './programs.ts'
 import type { Action, Run, Step } from './run.ts'
 import { modelTest } from './scene.ts'
 
-const READS = fc.sample(reads, { seed: 1, numRuns: 12, unbiased: true })
+const READS = await fc.sample(fc.noBias(reads), { seed: 1, numRuns: 12 })
 const WATCHES: Read[] = [
   { op: 'get', path: 'shared/a' },
   { op: 'list', path: 'shared/*', query: { where: { n: { lt: 3 } } } },

@@ -1,5 +1,5 @@
 import { cp } from 'node:fs/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client, ClientError } from '../../src/client.ts'
 import { createServer, type Server } from '../../src/index.ts'
@@ -187,7 +187,7 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
       check: (n) => followers[n % 3]!.expectInStep(client, office),
     }
 
-    const [program] = fc.sample(programs, { seed, numRuns: 1, unbiased: true })
+    const [program] = await fc.sample(fc.noBias(programs), { seed, numRuns: 1 })
     for (const { kind, n } of program!) await steps[kind]!(n)
     for (const follower of followers) await follower.expectInStep(client, office)
     await steps['absence']!(0)

@@ -1,5 +1,5 @@
 /** The parts of random programs. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Command, Query, Read, Where, Write } from './model.ts'
 import type { Action, Step } from './run.ts'
 

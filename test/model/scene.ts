@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test, type TestContext } from 'vitest'
 import { firstSeed, runCount } from '../support/tiers.ts'
 import { type CallerKind, CALLERS } from './callers.ts'
@@ -75,7 +75,7 @@ async function smallestFailure(
   nodes: Node[],
   seed: number,
 ): Promise<string | undefined> {
-  const program = fc.sample(programsOf(scene), { seed, numRuns: 1, unbiased: true })[0]!
+  const program = (await fc.sample(fc.noBias(programsOf(scene)), { seed, numRuns: 1 }))[0]!
   let smallest = await failureOf(scene, nodes, program)
   // Nothing can be learnt from smaller programs if the failure has ended a node.
   if (!smallest || nodes.some((node) => !node.isRunning)) return smallest

@@ -1,5 +1,5 @@
 /** Scenes that play often what the programs of `node.seeds.test.ts` have only now and then. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CALLERS } from './callers.ts'
 import type { Command } from './model.ts'
 import { assertOneOrder } from './order.ts'

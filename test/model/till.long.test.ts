@@ -1,7 +1,7 @@
 /** Tills with little room sell and take photos, while tokens expire and the node's clock is wrong and set right. */
 import { createHash, randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import type { ClientError, ClientOptions, FileReference } from '../../src/client.ts'
 import { scratchDir } from '../cli/command.ts'

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer as listen, type Socket } from 'node:net'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { restoreBackup } from '../../src/assembly/restore.ts'
@@ -345,7 +345,7 @@ test.for(Array.from({ length: RUNS }, (_, run) => SEED + run))(
   async (seed) => {
     const fleet = new Fleet()
     await fleet.start()
-    const [program] = fc.sample(steps, { seed, numRuns: 1 })
+    const [program] = await fc.sample(steps, { seed, numRuns: 1 })
     for (const [at, step] of program!.entries()) {
       await fleet.play(step)
       expect(fleet.failures, `after ${JSON.stringify(program!.slice(0, at + 1))}`).toEqual([])

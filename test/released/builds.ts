@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { cpSync, mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type * as account from '../../src/account.ts'
 import type * as client from '../../src/client.ts'
@@ -21,6 +21,8 @@ export default function unpackReleases(): void {
     const archive = fileURLToPath(new URL(`${commit}/builds.tar.gz`, import.meta.url))
     execFileSync('tar', ['xzf', archive, '-C', folder])
   }
+  // The releases import the default export of range-parser 1.
+  cpSync(`${folder}/../range-parser-1`, `${folder}/node_modules/range-parser`, { recursive: true })
 }
 
 /** Loads the main export of an earlier release. */

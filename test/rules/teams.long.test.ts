@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { urlPath } from '../../src/core/path.ts'
 import type { Permission } from '../../src/server/tokens/permissions.ts'
@@ -60,7 +60,7 @@ const membership = fc.record({
     { weight: 1, arbitrary: fc.stringMatching(/^t[^/*{}e]{0,5}$/) },
   ),
 })
-const examples = fc.sample(
+const examples = await fc.sample(
   fc.record({
     held: fc.array(membership, { minLength: 1, maxLength: 5 }),
     isIndexed: fc.boolean(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeStream, decodeText } from '../../src/runtime/decoding.ts'
 
@@ -26,7 +26,7 @@ test('text is read whole, wherever its letters are cut, with or without a mark',
   })
   const length = fc.integer({ min: 1, max: 9 })
   await fc.assert(
-    fc.asyncProperty(letters, length, async (text, pieceLength) => {
+    fc.property(letters, length, async (text, pieceLength) => {
       const marked = Buffer.from(`\ufeff${text}`)
       expect(await decode(marked, pieceLength)).toBe(text)
       expect(await decode(Buffer.from(`a${text}`), pieceLength)).toBe(`a${text}`)

@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseRequest } from '../../src/core/protocol/requests-parser.ts'
 
-test('the fast and the general parser read a request alike', () => {
+test('the fast and the general parser read a request alike', async () => {
   const rest = fc.constantFrom(
     '',
     ' ',
@@ -25,7 +25,7 @@ test('the fast and the general parser read a request alike', () => {
       expect(JSON.parse(request.data)).toEqual((JSON.parse(text) as { data: unknown }).data)
     },
   )
-  fc.assert(property)
+  await fc.assert(property)
   for (const text of [
     '{"id":7,"op":"set","path":"a","data":}',
     '{"id":7,"op":"set","path":"a","data":1',

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Agenda } from '../../src/sim/agenda.ts'
 
 const step = fc.tuple(fc.constantFrom('add', 'add', 'add', 'cancel', 'take'), fc.nat(20))
 
-test('an agenda gives its items by time and then by creation, without the cancelled ones', () => {
-  fc.assert(
+test('an agenda gives its items by time and then by creation, without the cancelled ones', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { size: 'medium' }), (steps) => {
       const [agenda, cancels] = [new Agenda<number>(), [] as (() => void)[]]
       let sorted: { timeMs: number; item: number }[] = []

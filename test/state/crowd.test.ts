@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { requestJson, watchRequest } from '../../src/core/protocol/requests.ts'
@@ -79,7 +79,7 @@ test('however a crowd joins, returns and stalls, each patch follows the one befo
     fc.record({ at: fc.nat(3), data: fc.constantFrom('1', '2', LONG, null) }),
     fc.record({ does: fc.constantFrom('join', 'return', 'stall', 'drain'), who: fc.nat(99) }),
   )
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
     const { write, watch, hers } = await crowded()
     const drain = (watcher: (typeof hers)[number]): void => {
       watcher.bufferedBytes = 0

@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { differenceOf } from '../../src/state/live/difference.ts'
 import { dataPatch } from './data-patch.ts'
 
-test('the difference of two objects has every changed field, even of names that occur twice', () => {
+test('the difference of two objects has every changed field, even of names that occur twice', async () => {
   const field = fc.tuple(fc.constantFrom(...'abcde'), fc.constantFrom('1', '11', '{"a":1}', '"1,"'))
   const fields = fc.array(field, { maxLength: 3 })
   const text = (...parts: (readonly [string, string])[][]) =>
@@ -19,7 +19,7 @@ test('the difference of two objects has every changed field, even of names that 
     for (const [name, value] of changed) patched[name] = JSON.parse(value)
     expect(patched).toEqual(JSON.parse(after))
   })
-  fc.assert(check, { numRuns: 2000 })
+  await fc.assert(check, { numRuns: 2000 })
 })
 
 test('only the fields between the common start and end of two objects are compared', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type Entry, tombstone } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
@@ -120,7 +120,7 @@ async function outcomeOf(
 }
 
 test('range deletes have the outcome of single deletes, whatever is written before, beside and with them', async () => {
-  const property = fc.asyncProperty(play, async (played) => {
+  const property = fc.property(play, async (played) => {
     expect(await outcomeOf(1, played)).toEqual(await outcomeOf(100, played))
   })
   await fc.assert(property, { numRuns: 200 })

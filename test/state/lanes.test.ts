@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Watcher } from '../../src/sim/watcher.ts'
 import type { Range } from '../../src/state/reads/range.ts'
@@ -130,27 +130,24 @@ test('however callers join, leave and write, each list ends with what a read giv
     fc.record({ at: fc.nat(4), n: fc.option(fc.nat(2)) }),
     fc.constantFrom('pause' as const, 'leave' as const, 'clear' as const),
   )
-  const property = fc.asyncProperty(
-    fc.array(step, { maxLength: 40, size: 'max' }),
-    async (steps) => {
-      const { watch, store, values } = await hurried()
-      const open: [ReturnType<typeof watch>, Range][] = []
-      for (const each of steps) {
-        if (each === 'pause') await new Promise((resolve) => setImmediate(resolve))
-        else if (each === 'leave') open.shift()?.[0].own.close()
-        else if (each === 'clear') await store.deleteAll('a/*', () => undefined)
-        else if ('caller' in each) open.push([watch(each.caller, 'a/*', each.query), each.query])
-        else {
-          const data = each.n === null ? null : `{"n":${each.n}}`
-          await store.write([{ path: `a/${each.at}`, decide: () => data }])
-        }
+  const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
+    const { watch, store, values } = await hurried()
+    const open: [ReturnType<typeof watch>, Range][] = []
+    for (const each of steps) {
+      if (each === 'pause') await new Promise((resolve) => setImmediate(resolve))
+      else if (each === 'leave') open.shift()?.[0].own.close()
+      else if (each === 'clear') await store.deleteAll('a/*', () => undefined)
+      else if ('caller' in each) open.push([watch(each.caller, 'a/*', each.query), each.query])
+      else {
+        const data = each.n === null ? null : `{"n":${each.n}}`
+        await store.write([{ path: `a/${each.at}`, decide: () => data }])
       }
-      for (const [watcher, query] of open) {
-        await watcher.frames(1)
-        await watcher.own.lag()
-        expect(shown(watcher)).toEqual(pathsOf(await values.list('a/*', query)))
-      }
-    },
-  )
+    }
+    for (const [watcher, query] of open) {
+      await watcher.frames(1)
+      await watcher.own.lag()
+      expect(shown(watcher)).toEqual(pathsOf(await values.list('a/*', query)))
+    }
+  })
   await fc.assert(property, { numRuns: runCount(30, { soak: 3000 }) })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { entryJson, MISSING_ENTRY_JSON } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
@@ -437,5 +437,5 @@ async function play(script: readonly Step[]): Promise<void> {
 }
 
 test('after random operations, a subscriber’s copy equals the server’s data', async () => {
-  await fc.assert(fc.asyncProperty(fc.array(steps, { maxLength: 60 }), play), { numRuns: 300 })
+  await fc.assert(fc.property(fc.array(steps, { maxLength: 60 }), play), { numRuns: 300 })
 })

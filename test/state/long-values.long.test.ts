@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { runThrough } from '../../src/core/backlog.ts'
@@ -29,14 +29,14 @@ function isAccepted(check: () => unknown): boolean {
   }
 }
 
-test('long strings, numbers and blanks are accepted or refused as by JSON.parse', () => {
+test('long strings, numbers and blanks are accepted or refused as by JSON.parse', async () => {
   const piece = fc.constantFrom(
     ...['x'.repeat(40), '1'.repeat(40), ' '.repeat(40), '\\n'.repeat(1100)],
     ...['"', '\\', '\\"', '\\u00e9', '\\u00g9', '\\x', '\n', 'é😀', ']', '[', ',', '.', 'e'],
     ...['1,', '01,', '-0.5,', '1.,', '"a",', '"a":1,', '{"a":1,', '"a":1}'],
   )
   const texts = fc.tuple(fc.constantFrom('"', ''), fc.array(piece, { maxLength: 5 }))
-  fc.assert(
+  await fc.assert(
     fc.property(texts, ([quote, pieces]) => {
       const text = `[${quote}${pieces.join('')}${quote}]`
       const isJson = isAccepted(() => JSON.parse(text))
@@ -47,7 +47,7 @@ test('long strings, numbers and blanks are accepted or refused as by JSON.parse'
   )
 })
 
-test('a field is found in long data as in short data', () => {
+test('a field is found in long data as in short data', async () => {
   const name = fc.constantFrom('a', 'ba', '\\u0061', 'b', '\\/', '\\u00e9', '\\"')
   const field = fc.tuple(name, fc.constantFrom('1', '2', '"a"', '{"a":3}', '{"b":{"a":4}}'))
   const path = fc.constantFrom(['a'], ['b', 'a'], [''], ['/'], ['é'], ['"'])
@@ -55,10 +55,10 @@ test('a field is found in long data as in short data', () => {
     const text = `{${all.map(([one, value]) => `"${one}":${value}`).join()}}`
     expect(fieldJson(text + ' '.repeat(40_000), names)).toBe(fieldJson(text, names))
   })
-  fc.assert(check, { numRuns: 300 })
+  await fc.assert(check, { numRuns: 300 })
 })
 
-test('fields that are read together have the values that a parser finds, also with repeated names', () => {
+test('fields that are read together have the values that a parser finds, also with repeated names', async () => {
   const { object } = fc.letrec<{ object: string; value: string }>((tie) => ({
     value: fc.oneof({ maxDepth: 3 }, fc.constantFrom('1', '2', '"a"', '[{"a":3}]'), tie('object')),
     object: fc
@@ -72,7 +72,7 @@ test('fields that are read together have the values that a parser finds, also wi
       all.map((field) => keyOf(fieldOf(JSON.parse(data), field))),
     )
   })
-  fc.assert(check, { numRuns: 300 })
+  await fc.assert(check, { numRuns: 300 })
 })
 
 test('long writes keep their order, lose no patch, and meet their schema', async () => {
@@ -104,10 +104,10 @@ test('long writes keep their order, lose no patch, and meet their schema', async
   expect((await state.get('box/a'))?.data).toMatchObject(patched)
 })
 
-test('a filter’s result is printed as JSON.stringify prints it', () => {
+test('a filter’s result is printed as JSON.stringify prints it', async () => {
   const long = `"${'x'.repeat(40_000)}"`
   const odd = { withDate: true, withBoxedValues: true, withSparseArray: true, withMap: true }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.anything({ ...odd, withNullPrototype: true })), (value) => {
       expect(printLike(long, value)).toBe(JSON.stringify(value))
     }),
@@ -117,7 +117,7 @@ test('a filter’s result is printed as JSON.stringify prints it', () => {
   expect(() => printLike(long, cycle)).toThrow(TypeError)
 })
 
-test('long data keeps the same original text as short data', () => {
+test('long data keeps the same original text as short data', async () => {
   const scalar = fc.constantFrom('1', '1.0', '12345678901234567891', '"\\u00e9"', '1e999', 'null')
   const { json } = fc.letrec<{ json: string }>((tie) => {
     const field = fc.tuple(fc.constantFrom('a', 'b', '2', '1'), tie('json'))
@@ -143,7 +143,7 @@ test('long data keeps the same original text as short data', () => {
     const blanks = ' '.repeat(40_000)
     expect(restated(text.replace(' ', blanks)).replace(blanks, ' ')).toBe(restated(text))
   })
-  fc.assert(check, { numRuns: 300 })
+  await fc.assert(check, { numRuns: 300 })
 })
 
 test('a filter gets long data once, and unchanged numbers keep their digits', async () => {

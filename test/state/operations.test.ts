@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import jsonPatch from 'fast-json-patch'
 import { expect, test } from 'vitest'
 import { SkerryError } from '../../src/core/errors.ts'
@@ -109,9 +109,9 @@ test('moves that nest an entry beyond the limit of levels are refused, however d
 
 const prototypes = /\/(__proto__|constructor\/prototype)(\/|$)/
 
-test('a patch that a library finds between two values turns one into the other, or is refused for a prototype', () => {
-  const value = fc.jsonValue({ maxDepth: 4, noUnicodeString: true })
-  fc.assert(
+test('a patch that a library finds between two values turns one into the other, or is refused for a prototype', async () => {
+  const value = fc.jsonValue({ maxDepth: 4, stringUnit: 'grapheme-ascii' })
+  await fc.assert(
     fc.property(value, value, (before, after) => {
       const operations = jsonPatch.compare({ v: before }, { v: after })
       const patch = () => apply(JSON.stringify({ v: before }), operations)
@@ -148,7 +148,7 @@ test('each add, replace and remove gives the result of a library, or is refused 
   }
 })
 
-test('arbitrary patch input is applied or refused with a Skerry error', () => {
+test('arbitrary patch input is applied or refused with a Skerry error', async () => {
   const operation = fc.record(
     {
       op: fc.constantFrom('add', 'remove', 'replace', 'move', 'copy', 'test', 'x'),
@@ -158,7 +158,7 @@ test('arbitrary patch input is applied or refused with a Skerry error', () => {
     },
     { requiredKeys: ['op'] },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 8 }), (operations) => {
       try {
         JSON.parse(apply('{"a":{"b":[1,{"0":[]}]},"b":[[],{"a":2}]}', operations))

@@ -1,5 +1,5 @@
 import jsonPatch, { type Operation } from 'fast-json-patch'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { dataPatch } from './data-patch.ts'
 
@@ -49,9 +49,9 @@ test('a patch path never contains a field name that JSON Patch libraries refuse'
   }
 })
 
-test('another library that applies our patch to the old text gets the new one', () => {
+test('another library that applies our patch to the old text gets the new one', async () => {
   const values = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 5 }), { maxKeys: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(values, values, values, (shared, left, right) => {
       const before = JSON.stringify({ ...large, ...shared, ...left }, null, 1)
       const after = JSON.stringify({ ...large, ...right, ...shared })

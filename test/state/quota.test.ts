@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8Length } from '../../src/core/text.ts'
 import type { ClientWrite } from '../../src/state/writes/client-write.ts'
@@ -28,9 +28,9 @@ async function limited(options: QuotaOptions) {
   return { ...made, quota, write }
 }
 
-test('a quota admits what a plain token bucket admits', () => {
+test('a quota admits what a plain token bucket admits', async () => {
   const step = fc.record({ afterMs: fc.nat(30_000), writes: fc.integer({ min: 1, max: 200 }) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const env = new ManualEnv()
       const quota = new Quota({ writesPerMinute: 60 }, env, () => false)
@@ -70,8 +70,8 @@ test('a user is remembered for a day, and for as long as a debt lasts', () => {
   expect([quota.limited, quota.useOf('heavy')]).toEqual([[], undefined])
 })
 
-test('a text counts with its bytes in UTF-8', () => {
-  fc.assert(
+test('a text counts with its bytes in UTF-8', async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: 'binary' }),
       (text) => utf8Length(text) === Buffer.byteLength(text),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import type { Packed } from '../../src/core/hash-tree.ts'
 import type { Where } from '../../src/core/query/options.ts'
@@ -84,7 +84,7 @@ test('under row-level permissions, a shared scan gives each user what a separate
   const rows = fc.array(row, { minLength: 8, maxLength: 20 })
   const devices = fc.array(device, { minLength: 3, maxLength: 8 })
   const edits = fc.array(row, { maxLength: 3 })
-  const property = fc.asyncProperty(rows, edits, devices, async (stored, edited, crowd) => {
+  const property = fc.property(rows, edits, devices, async (stored, edited, crowd) => {
     const { state, scans, duringScan } = await filled(0)
     const write = (all: object[]) =>
       Promise.all(all.map((data, n) => state.set(`a/${n}`, JSON.stringify(data))))

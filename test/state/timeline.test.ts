@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { newestFirst, Timeline } from '../../src/state/reads/timeline.ts'
@@ -11,8 +11,8 @@ function entryOf(id: number, created: bigint): Entry {
   return { path: `p${id}`, created, updated: 0n, origin: '', data: '1' }
 }
 
-test('applying the reported positions of removals and additions reproduces the list', () => {
-  fc.assert(
+test('applying the reported positions of removals and additions reproduces the list', async () => {
+  await fc.assert(
     fc.property(entries, entries, fc.nat(60), (first, second, gone) => {
       const timeline = new Timeline(first)
       const copy = [...first].sort(newestFirst)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import type { Reads } from '../../src/core/reads.ts'
 import { skerryError } from '../../src/core/errors.ts'
@@ -234,7 +234,7 @@ test('concurrent transactions equal their serial run in the order of their commi
   const cell = fc.nat(3)
   const program = fc.record({ get: cell, least: fc.nat(6), target: cell, deletes: fc.boolean() })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(program, { maxLength: 8 }),
       fc.scheduler(),
       async (programs, scheduler) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { Watcher } from '../../src/sim/watcher.ts'
 import { matches } from '../../src/core/path.ts'
@@ -297,7 +297,7 @@ test('a change is routed to the queries that it matches, until they are removed'
   expect([routed('a/1', 1), routed('a/1', 2)]).toEqual([[], [2]])
 })
 
-test('the patterns that match a path are those that a test of each finds', () => {
+test('the patterns that match a path are those that a test of each finds', async () => {
   const pathOf = (...names: string[]) =>
     fc.array(fc.constantFrom(...names), { minLength: 1, maxLength: 3 }).map((all) => all.join('/'))
   const items = fc.array(fc.record({ pattern: pathOf('a', 'ab', '*') }))
@@ -309,7 +309,7 @@ test('the patterns that match a path are those that a test of each finds', () =>
     const matching = kept.flatMap(({ pattern }, at) => (matches(pattern, path) ? at : []))
     expect(found.sort()).toEqual(matching.sort())
   })
-  fc.assert(check, { numRuns: 1000 })
+  await fc.assert(check, { numRuns: 1000 })
 })
 
 test('a job that throws rejects, and the next one runs', async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ClockCache } from '../../src/store/reads/cache.ts'
 
@@ -44,12 +44,12 @@ describe('a cache', () => {
     expect([cache.count, cache.get('e')]).toEqual([0, undefined])
   })
 
-  test('never holds more than its bound, nor a value that was replaced', () => {
+  test('never holds more than its bound, nor a value that was replaced', async () => {
     const steps = fc.array(
       fc.record({ key: fc.constantFrom(...'abcdefgh'), size: fc.nat(60), read: fc.boolean() }),
       { maxLength: 100 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         const cache = new ClockCache<{ step: number }>(100)
         const newest = new Map<string, { step: number }>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crc32 as nativeCrc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { pack, unpack } from '../../src/core/codec.ts'
@@ -25,8 +25,8 @@ test('a flipped bit in a value or its key is detected', () => {
   }
 })
 
-test('a decoder without checksum support still reads a checksummed value', () => {
-  fc.assert(
+test('a decoder without checksum support still reads a checksummed value', async () => {
+  await fc.assert(
     fc.property(fc.oneof(fc.string(), fc.array(fc.string()), fc.integer()), (value) => {
       const packed = pack(value)
       expect(unpack(withChecksum(KEY, packed, crc32))).toEqual(value)
@@ -35,8 +35,8 @@ test('a decoder without checksum support still reads a checksummed value', () =>
   )
 })
 
-test('the checksum is that of zlib, in one go or in parts', () => {
-  fc.assert(
+test('the checksum is that of zlib, in one go or in parts', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.uint8Array(), (head, tail) => {
       const whole = Buffer.concat([head, tail])
       expect(crc32(tail, crc32(head))).toBe(nativeCrc32(whole))

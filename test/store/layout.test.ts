@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { escapePath, unescapePath } from '../../src/store/layout.ts'
 
-test('escaped paths are ASCII, keep their order and prefixes, and unescape to the original', () => {
+test('escaped paths are ASCII, keep their order and prefixes, and unescape to the original', async () => {
   const paths = fc.string({
     unit: fc.constantFrom('a', 'Z', '~', '/', ' ', 'é', '日', '🎈', '\uffee'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(paths, paths, (a, b) => {
       const [x, y] = [escapePath(a), escapePath(b)]
       expect(x).toMatch(/^[ -~]*$/)

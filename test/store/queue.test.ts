@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { indexKey, unpackIndex } from '../../src/store/history/record.ts'
@@ -59,7 +59,7 @@ test('the history has exactly the replaced versions, whatever comes during a com
     does: fc.constantFrom('write', 'write', 'refused', 'delete', 'clear'),
     paths: fc.array(path, { minLength: 1, maxLength: 3 }),
   })
-  const check = fc.asyncProperty(fc.array(fc.array(act, { maxLength: 3 })), async (rounds) => {
+  const check = fc.property(fc.array(fc.array(act, { maxLength: 3 })), async (rounds) => {
     const { engine, store, earlier } = await scene()
     const written = new Map<string, (string | null)[]>([
       ['box/a', []],
@@ -135,7 +135,7 @@ test('only writes of other callers run between the commits of a large merge', as
   expect(commits.slice(1)).toEqual(['a', 'other,b,same'])
 })
 
-test('callers take turns across group commits, and each caller’s writes stay in order', () => {
+test('callers take turns across group commits, and each caller’s writes stay in order', async () => {
   const callers = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 30, size: 'max' })
   const check = fc.property(callers, fc.integer({ min: 1, max: 8 }), (names, most) => {
     const queue = new FairQueue<{ caller: string; round: number }>()
@@ -148,5 +148,5 @@ test('callers take turns across group commits, and each caller’s writes stay i
     while (queue.size > 0) served.push(...queue.take(most).map(({ round }) => round))
     expect(served).toEqual(rounds.sort((a, b) => a - b))
   })
-  fc.assert(check)
+  await fc.assert(check)
 })

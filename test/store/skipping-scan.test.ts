@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { matches } from '../../src/core/path.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
@@ -35,7 +35,7 @@ test('a scan that skips finds what a scan of all rows finds', async () => {
   const gaps = NAMES.flatMap((top) =>
     Array.from({ length: 40 }, (_, n) => [`${top}/0${n}`, `${top}/0/${n}`, `${top}/0/0/${n}`]),
   )
-  const paths = [...new Set(fc.sample(path, { seed: 1, numRuns: 3000 })), ...gaps.flat()]
+  const paths = [...new Set(await fc.sample(path, { seed: 1, numRuns: 3000 })), ...gaps.flat()]
   const { write, read } = await storeWith(paths)
   await write(
     paths.filter((_, at) => at % 4 === 0),
@@ -52,7 +52,7 @@ test('a scan that skips finds what a scan of all rows finds', async () => {
     .map(([segments, below]) => segments.join('/') + below)
   const start = fc.option(fc.nat(all.length - 1), { nil: undefined, freq: 2 })
   await fc.assert(
-    fc.asyncProperty(glob, start, fc.boolean(), async (pattern, at, visibleOnly) => {
+    fc.property(glob, start, fc.boolean(), async (pattern, at, visibleOnly) => {
       // A page goes on after a path of its own scan.
       const matching = all.filter(({ path }) => matches(pattern, path))
       const after = at === undefined ? undefined : matching[at % matching.length]?.path

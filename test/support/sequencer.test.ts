@@ -1,26 +1,28 @@
+import { writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { TestSpecification, Vitest } from 'vitest/node'
+import { scratchDir } from '../cli/command.ts'
 import SeedsFirst from './sequencer.ts'
 
 test('in a fresh clone the files of seeds begin first, then the largest', async () => {
   const sizes = new Map([
-    ['test/core/a.test.ts', 10],
-    ['test/sim/b.seeds.test.ts', 1],
-    ['test/core/c.test.ts', 20],
-    ['test/cli/d.test.ts', 5],
+    ['a.test.ts', 10],
+    ['b.seeds.test.ts', 1],
+    ['c.test.ts', 20],
+    ['d.test.ts', 5],
   ])
-  const cache = {
-    getFileTestResults: () => undefined,
-    getFileStats: (key: string) => ({ size: sizes.get(key.slice(1)) }),
-  }
-  const sequencer = new SeedsFirst({ cache, config: { root: '/clone' } } as unknown as Vitest)
+  const root = scratchDir()
+  for (const [name, size] of sizes) writeFileSync(join(root, name), ' '.repeat(size))
+  const cache = { getTestSpecificationResult: () => undefined }
+  const sequencer = new SeedsFirst({ cache, config: { root } } as unknown as Vitest)
   const project = { name: '', config: { isolate: true, sequence: { groupOrder: 0 } } }
-  const files = [...sizes.keys()].map((path) => ({ project, moduleId: `/clone/${path}` }))
+  const files = [...sizes.keys()].map((name) => ({ project, moduleId: join(root, name) }))
   const sorted = await sequencer.sort(files as unknown as TestSpecification[])
-  expect(sorted.map(({ moduleId }) => moduleId.slice('/clone/test/'.length))).toEqual([
-    'sim/b.seeds.test.ts',
-    'core/c.test.ts',
-    'core/a.test.ts',
-    'cli/d.test.ts',
+  expect(sorted.map(({ moduleId }) => basename(moduleId))).toEqual([
+    'b.seeds.test.ts',
+    'c.test.ts',
+    'a.test.ts',
+    'd.test.ts',
   ])
 })

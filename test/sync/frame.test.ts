@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { pack, unpack } from '../../src/core/codec.ts'
@@ -137,8 +137,8 @@ test('a hello says that this node takes parts, since a node of 0.8.0 asks', () =
   expect(fields[12]).toBe(true)
 })
 
-test('random bytes are refused with a Skerry error, never another', () => {
-  fc.assert(
+test('random bytes are refused with a Skerry error, never another', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       expect(() => tryDecode(bytes)).not.toThrow()
     }),
@@ -146,13 +146,13 @@ test('random bytes are refused with a Skerry error, never another', () => {
   )
 })
 
-test('a frame with one changed byte is either decoded or cleanly refused', () => {
+test('a frame with one changed byte is either decoded or cleanly refused', async () => {
   const arbitrary = fc.record({
     message: fc.constantFrom(...messages),
     at: fc.nat(),
     value: fc.nat(255),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(arbitrary, ({ message, at, value }) => {
       const bytes = Uint8Array.from(encodeFrame(1, message))
       bytes[at % bytes.length] = value

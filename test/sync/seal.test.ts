@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { pack, unpack } from '../../src/core/codec.ts'
 import type { Channel, ChannelListener } from '../../src/sync/protocol/transport.ts'
@@ -161,7 +161,7 @@ test('frames recorded on one sealed link cannot be replayed on another', async (
 
 test('hostile bytes end a sealed channel, before and after the offers, and nothing else', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 100 }), fc.boolean(), async (bytes, agreed) => {
+    fc.property(fc.uint8Array({ maxLength: 100 }), fc.boolean(), async (bytes, agreed) => {
       const { raw, dialer } = pairOf(secretsOf(OLD), [])
       dialer.sealed.listen(dialer.listener)
       raw.b.listen({ frame: () => undefined, closed: () => undefined })

@@ -21,7 +21,7 @@ export class WriterThread {
       this.#calls.shift()?.(answer)
       if (this.#calls.length === 0) this.#worker.unref()
     })
-    this.#worker.on('error', (error) => this.#fail(error.message))
+    this.#worker.on('error', (error: Error) => this.#fail(error.message))
     const exit = new Promise((resolve) => this.#worker.on('exit', resolve))
     this.#exited = exit.then(() => this.#fail('the thread that writes has ended'))
   }

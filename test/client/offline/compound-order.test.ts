@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { firstAccepted } from '../../../src/client/offline/replica/search.ts'
 import { Selector } from '../../../src/client/offline/replica/selector.ts'
@@ -47,7 +47,7 @@ test('few ties cause no further index', () => {
   expect(page(PAGE, page(PAGE).found.at(-1)).hasIndex).toBe(false)
 })
 
-test('pages equal those of a scan, for any values, directions and edits', () => {
+test('pages equal those of a scan, for any values, directions and edits', async () => {
   const value = fc.constantFrom(1, 2, 'a', 'B', 'ä', null, undefined, true, [1, 'a'], { x: 1 })
   const direction = fc.constantFrom('asc', 'desc')
   const given = fc.record({
@@ -70,5 +70,5 @@ test('pages equal those of a scan, for any values, directions and edits', () => 
       last = page({ ...options, where }, last).found.at(-1)
     }
   })
-  fc.assert(property, { seed: firstSeed(), numRuns: runCount(8, { soak: 1000 }) })
+  await fc.assert(property, { seed: firstSeed(), numRuns: runCount(8, { soak: 1000 }) })
 })

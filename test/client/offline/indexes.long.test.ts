@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
@@ -124,9 +124,9 @@ const pool = fc.array(data, { minLength: 30, maxLength: 61 })
 const textOf = (version?: Version) =>
   version && `${version.path} ${version.pending} ${version.data}`
 
-test('indexes answer as a scan does, while entries arrive and writes are pending', () => {
+test('indexes answer as a scan does, while entries arrive and writes are pending', async () => {
   const queries = fc.array(query, { minLength: 6, maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       pool,
       fc.array(step, { size: 'max', maxLength: 8 }),
@@ -159,11 +159,11 @@ test('indexes answer as a scan does, while entries arrive and writes are pending
   )
 })
 
-test('an updated answer equals a fresh one, also while the known part of its list changes', () => {
+test('an updated answer equals a fresh one, also while the known part of its list changes', async () => {
   const queries = fc.array(query, { minLength: 6, maxLength: 6 })
   const known = fc.constantFrom(undefined, undefined, undefined, 'all', 'first', 'nothing')
   const steps = fc.array(fc.tuple(step, known), { size: 'max', maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(pool, steps, queries, (all, played, asked) => {
       const { table, overlay, play } = device(all)
       const answers = new Answers(table, overlay)
@@ -197,9 +197,9 @@ test('an updated answer equals a fresh one, also while the known part of its lis
   )
 })
 
-test('an overlay that follows each change of the outbox shows what a replay of all writes does', () => {
+test('an overlay that follows each change of the outbox shows what a replay of all writes does', async () => {
   const near = step.map((each) => ({ ...each, from: each.from % 4, count: each.count % 3 || 1 }))
-  fc.assert(
+  await fc.assert(
     fc.property(pool, fc.array(near, { size: 'max', maxLength: 40 }), (all, steps) => {
       const { overlay, replayed, play } = device(all)
       for (const each of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
 import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
@@ -245,7 +245,7 @@ test('an answer during the load equals the one after it', async () => {
     release: fc.constantFrom('0.5.0', '0.8.0'),
     reads: fc.array(fc.oneof(path, query, query, query), { minLength: 25, maxLength: 25 }),
   })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     scene,
     async ({ saved, acknowledged, pending, event, release, reads }) => {
       const browser = browserOn(undefined, { ...ADA, offline: first.offline })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { slotOf } from '../../../src/cluster/ring/slots.ts'
@@ -24,8 +24,8 @@ const step = fc.record({
   slots: fc.uniqueArray(fc.nat({ max: SLOTS - 1 }), { minLength: 1, maxLength: 12 }),
 })
 
-test('few keys: through any history, nobody has two more than another, and none moves without need', () => {
-  fc.assert(
+test('few keys: through any history, nobody has two more than another, and none moves without need', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 2, maxLength: 30 }), (steps) => {
       let owners: readonly string[] = new Array<string>(SLOTS).fill(NOBODY)
       const ids = new Set(['node-0'])
@@ -57,10 +57,10 @@ test('few keys: through any history, nobody has two more than another, and none 
   )
 })
 
-test('few keys, members of any weight: each has its share, rounded up or down', () => {
+test('few keys, members of any weight: each has its share, rounded up or down', async () => {
   const weights = fc.array(fc.constantFrom(0.5, 1, 2, 3), { minLength: 1, maxLength: 10 })
   const keys = fc.uniqueArray(fc.nat({ max: SLOTS - 1 }), { maxLength: 128 })
-  fc.assert(
+  await fc.assert(
     fc.property(weights, keys, (all, used) => {
       const shares = all.map((weight, index) => ({ id: `node-${index}`, weight }))
       const owners = deal(new Array<string>(SLOTS).fill(NOBODY), used, shares)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { newMember, parseMember } from '../../../src/cluster/member.ts'
 import { slotAssignerFor } from '../../../src/cluster/ring/assigner.ts'
@@ -44,11 +44,11 @@ test('a node of a ring gets its keys back, also after another one has left for g
   expect(owners()).toEqual(before)
 })
 
-test('former slots change neither the balance nor the number of moves', () => {
+test('former slots change neither the balance nor the number of moves', async () => {
   const table = fc.array(fc.constantFrom(...IDS), { minLength: 61, maxLength: 61 })
   const slots = fc.uniqueArray(fc.nat({ max: 60 }), { maxLength: 40 })
   const shares = [...IDS, 'd', 'e'].map((id) => ({ id, weight: 1 }))
-  fc.assert(
+  await fc.assert(
     fc.property(table, fc.record({ d: slots, e: slots }), (owners, former) => {
       const measure = (after: string[]) => ({
         sizes: shares

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createRing } from '../../../src/cluster/ring/create.ts'
 import type { RingAlgorithm, RingOptions } from '../../../src/cluster/ring/create.ts'
@@ -36,18 +36,18 @@ describe.each(algorithms)('every ring: %s', (algorithm) => {
     expect(ring.getNode('a')).toBeUndefined()
   })
 
-  test('the order of adding changes no owner', () => {
-    const property = fc.property(nodes, fc.infiniteStream(fc.nat()), (some, order) => {
+  test('the order of adding changes no owner', async () => {
+    const property = fc.property(nodes, fc.iterator(fc.nat()), (some, order) => {
       const shuffled = some
         .map((node) => ({ node, at: order.next().value as number }))
         .sort((a, b) => a.at - b.at)
         .map(({ node }) => node)
       expect(owners(ringOf(options, shuffled))).toEqual(owners(ringOf(options, some)))
     })
-    fc.assert(property, { numRuns: 25 })
+    await fc.assert(property, { numRuns: 25 })
   })
 
-  test('getNodes starts with the owner, names nobody twice, and everybody if asked to', () => {
+  test('getNodes starts with the owner, names nobody twice, and everybody if asked to', async () => {
     const property = fc.property(nodes, fc.integer({ min: 1, max: 10 }), (some, n) => {
       const ring = ringOf(options, some)
       for (const key of keys.slice(0, 20)) {
@@ -57,7 +57,7 @@ describe.each(algorithms)('every ring: %s', (algorithm) => {
         expect(found.length).toBe(Math.min(n, some.length))
       }
     })
-    fc.assert(property, { numRuns: 25 })
+    await fc.assert(property, { numRuns: 25 })
   })
 
   test('no zone gets a second node of a key while another could get its first', () => {
@@ -107,7 +107,7 @@ describe.each(algorithms)('every ring: %s', (algorithm) => {
 describe.each(algorithms.filter((name) => name !== 'maglev'))('%s moves least', (algorithm) => {
   const options = { algorithm, virtualNodes: 40, slots: 512 }
 
-  test('on add only to the newcomer, on remove only from the gone one', () => {
+  test('on add only to the newcomer, on remove only from the gone one', async () => {
     const property = fc.property(nodes, (some) => {
       const newcomer = { id: 'the newcomer', weight: 1 }
       const ring = ringOf(options, some)
@@ -125,7 +125,7 @@ describe.each(algorithms.filter((name) => name !== 'maglev'))('%s moves least', 
         if (id !== joined[at]) expect(joined[at]).toBe(newcomer.id)
       })
     })
-    fc.assert(property, { numRuns: 40 })
+    await fc.assert(property, { numRuns: 40 })
   })
 })
 

@@ -2,18 +2,18 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { crc32 as zlibCrc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32, murmur3, utf8 } from '../../../src/cluster/ring/hash.ts'
 import { createRing } from '../../../src/cluster/ring/create.ts'
 
 const text = fc.oneof(fc.string(), fc.string({ unit: 'grapheme' }), fc.string({ unit: 'binary' }))
 
-test('crc32 is the checksum of the field', () => {
+test('crc32 is the checksum of the field', async () => {
   // The check value of CRC-32/ISO-HDLC, as in the catalogue of CRC algorithms.
   expect(crc32('123456789')).toBe(0xcbf43926)
   expect(crc32('')).toBe(0)
-  fc.assert(
+  await fc.assert(
     fc.property(text, (value) => {
       expect(crc32(value)).toBe(zlibCrc32(value))
     }),
@@ -28,8 +28,8 @@ test('murmur3 gives the published values', () => {
   expect(murmur3('The quick brown fox jumps over the lazy dog')).toBe(0x2e4ff723)
 })
 
-test('strings are hashed as their UTF-8 bytes', () => {
-  fc.assert(
+test('strings are hashed as their UTF-8 bytes', async () => {
+  await fc.assert(
     fc.property(text, (value) => {
       expect([...utf8(value)]).toEqual([...Buffer.from(value)])
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { applyPaged, joinPaged, paged, plain } from '../../../src/core/merge/encoding/paged.ts'
 import { commonLength, tallyBytes } from '../../../src/core/merge/encoding/pages.ts'
@@ -60,9 +60,10 @@ function contents({ whole, fields, ledger, object }: PlainVersion) {
   }
 }
 
-test('encoded versions, with their shortcuts, give the results of the rule on plain values', () => {
+test('encoded versions, with their shortcuts, give the results of the rule on plain values', async () => {
   let skippedRows = 0
-  const holds = fc.property(fc.array(step, { minLength: 40, maxLength: 40 }), (steps) => {
+  const histories = fc.noBias(fc.array(step, { minLength: 40, maxLength: 40 }))
+  const holds = fc.property(histories, (steps) => {
     const nodes = [0, 1, 2].map(() => ({ rule: whole(1n), bytes: paged(whole(1n)) }))
     let now = 1000n
     for (const one of steps) {
@@ -99,6 +100,6 @@ test('encoded versions, with their shortcuts, give the results of the rule on pl
       expect(contents(plain(node.bytes))).toEqual(contents(node.rule))
     }
   })
-  fc.assert(holds, { numRuns: RUNS, unbiased: true })
+  await fc.assert(holds, { numRuns: RUNS })
   expect(skippedRows).toBeGreaterThan(0)
 })

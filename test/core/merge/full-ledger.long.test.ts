@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { doubtfulCounts } from '../../../src/core/merge/merge.ts'
 import { restoreBackup } from '../../../src/assembly/restore.ts'
@@ -203,7 +203,7 @@ test.each([
   ['exact or in doubt, if sales are repeated', true],
 ])('any history with full ledgers ends %s', { timeout: 600_000 }, async (_, mayRepeat) => {
   const histories = fc.array(step, { minLength: 24, maxLength: 24 })
-  const holds = fc.asyncProperty(histories, async (steps) => {
+  const holds = fc.property(fc.noBias(histories), async (steps) => {
     const { a, b, env } = await twoShops('{"left":0}')
     const shops = [a, b, await shop('c', env)]
     await shops[2]!.take(await a.entry())
@@ -232,5 +232,5 @@ test.each([
     }
     expect(mayRepeat ? [left, 'doubt'] : [left]).toContain(await settled(...shops))
   })
-  await fc.assert(holds, { numRuns: RUNS, unbiased: true, endOnFailure: true })
+  await fc.assert(holds, { numRuns: RUNS, endOnFailure: true })
 })

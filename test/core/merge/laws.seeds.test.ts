@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compare, compareVersions, type Entry, timestampOf } from '../../../src/core/entry.ts'
 import { joinPaged } from '../../../src/core/merge/encoding/paged.ts'
@@ -136,10 +136,7 @@ async function played(steps: readonly Step[]) {
 
 function law(title: string, check: (history: Awaited<ReturnType<typeof played>>) => unknown): void {
   const histories = fc.array(step, { minLength: 3, maxLength: 30, size: 'max' })
-  const holds = fc.asyncProperty(
-    histories,
-    async (steps) => void (await check(await played(steps))),
-  )
+  const holds = fc.property(histories, async (steps) => void (await check(await played(steps))))
   test(title, { timeout: 600_000 }, () => fc.assert(holds, { numRuns: RUNS }))
 }
 

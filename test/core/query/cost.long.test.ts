@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { fieldsOf } from '../../../src/core/query/fields.ts'
 import { includes } from '../../../src/core/query/search.ts'
@@ -31,7 +31,7 @@ test.each([
   expect(callsFor(16)).toEqual(callsFor(2))
 })
 
-test('a condition inside an array gives the same as testing each value', () => {
+test('a condition inside an array gives the same as testing each value', async () => {
   const times = ['2026-01-01T10:00+05:00', '2026-01-01T08:00Z', '2026-01-01T07:00-05:00']
   const texts = ['', 'a', 'B', 'a b', 'a\nb', ...times]
   const ordered = [...texts, -1, 0, 10, 9]
@@ -48,7 +48,7 @@ test('a condition inside an array gives the same as testing each value', () => {
     minLength: 1,
     maxLength: 5,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(values, (all) => {
       const list = all.map((v) => ({ v }))
       for (const condition of conditions) {
@@ -61,12 +61,12 @@ test('a condition inside an array gives the same as testing each value', () => {
   )
 })
 
-test('a long search text is found wherever includes finds it', () => {
+test('a long search text is found wherever includes finds it', async () => {
   const runs = (minLength: number, maxLength: number) =>
     fc
       .array(fc.constantFrom('a'.repeat(126), `${'a'.repeat(126)}b`), { minLength, maxLength })
       .map((all) => all.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(
       runs(0, 12),
       runs(2, 5),
@@ -90,7 +90,7 @@ test('all spellings of a field share one value', () => {
   expect(new Set(same.map(fields.whole!)).size).toBe(1)
 })
 
-test('fields inside one another have the same values when they are read together', () => {
+test('fields inside one another have the same values when they are read together', async () => {
   const names = many(10, (n) => `a${'.a'.repeat(n)}`)
   expect(meets({}, Object.fromEntries(names.map((name) => [name, { exists: false }])))).toBe(true)
   const { object } = fc.letrec((tie) => ({
@@ -102,7 +102,7 @@ test('fields inside one another have the same values when they are read together
       fc.array(tie('value'), { maxLength: 4 }),
     ),
   }))
-  fc.assert(
+  await fc.assert(
     fc.property(object, fc.nat(1), (data, indent) => {
       const read = (name: string, all?: string[]) => {
         const fields = fieldsOf({ path: 'a', data: JSON.stringify(data, null, indent) })
@@ -117,10 +117,10 @@ test('fields inside one another have the same values when they are read together
 test.each([
   ['contains', 'includes', ['-'.repeat(70_000)]],
   ['startsWith', 'startsWith', many(4100, (n) => n)],
-] as const)('one pass over a large value answers each %s', (operator, method, filler) => {
+] as const)('one pass over a large value answers each %s', async (operator, method, filler) => {
   const texts = (maxLength: number) =>
     fc.array(fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength }), { minLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(texts(8), texts(4), (stored, terms) => {
       const data = JSON.stringify({ l: [{ v: [...stored, ...filler] }] })
       const fields = fieldsOf({ path: 'a', data })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Entry } from '../../../src/core/entry.ts'
 import type { Operators } from '../../../src/core/query/options.ts'
 import type { Range } from '../../../src/state/reads/range.ts'

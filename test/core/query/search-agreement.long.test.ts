@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ListQuery } from '../../../src/core/query/options.ts'
 import { Spelling } from '../../../src/core/query/search-word.ts'
@@ -51,7 +51,7 @@ const change = fc.tuple(fc.nat(9), fc.option(data))
 
 test('scans, indexes, watches and a device with pending writes follow one rule, in several scripts', async () => {
   const model = new Map<string, Record<string, unknown>>(
-    fc.sample(data, PATHS.length).map((each, at) => [PATHS[at]!, each]),
+    (await fc.sample(data, { numRuns: PATHS.length })).map((each, at) => [PATHS[at]!, each]),
   )
   model.set('a/long', { name: 'tea', notes: `${' '.repeat(70_000)}Kaffee`, n: 1 })
   const index = { 'a/*': ['n'] }
@@ -71,7 +71,7 @@ test('scans, indexes, watches and a device with pending writes follow one rule, 
     return orderBy ? paths.sort().sort((a, b) => nOf(a) - nOf(b)) : paths
   }
   let found = 0
-  const agree = fc.asyncProperty(query, change, async (options, [at, next]) => {
+  const agree = fc.property(query, change, async (options, [at, next]) => {
     const watches = [
       scan.state.watch('a/*', options),
       indexed.state.watch('a/*', options),
@@ -104,12 +104,12 @@ test('scans, indexes, watches and a device with pending writes follow one rule, 
   expect(found).toBeGreaterThan(10)
 })
 
-test('a typo is one edit or swap from the start of a word', () => {
+test('a typo is one edit or swap from the start of a word', async () => {
   const letters = (minLength: number) =>
     fc.string({ unit: fc.constantFrom('a', '𠮷', '𠮟'), minLength, maxLength: 7 })
   const agree = fc.property(letters(4), letters(3), letters(1), (sought, a, b) => {
     const expected = Math.max(score(sought, a, true), score(sought, b, true))
     return new Spelling(sought, true).scoreIn(` ${a} ${b} `) === expected
   })
-  fc.assert(agree, { numRuns: 5000 })
+  await fc.assert(agree, { numRuns: 5000 })
 })

@@ -154,7 +154,7 @@ test('the commands put, get, back up, restore and check files', async () => {
 
 test('a download has a safe name, and a text its encoding', async () => {
   const node = await runningNode()
-  const served = async (bytes: Uint8Array | string, reference: object) => {
+  const served = async (bytes: Uint8Array<ArrayBuffer> | string, reference: object) => {
     await node.state.set('checks/17', { ...(await node.putFile(new Blob([bytes]))), ...reference })
     const { headers } = await fetch(`${node.url}/_skerry/files/checks/17`, { method: 'HEAD' })
     return { type: headers.get('content-type'), name: headers.get('content-disposition') }

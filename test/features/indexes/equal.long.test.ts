@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
@@ -163,7 +163,7 @@ test.for(['memory', 'SQLite'])(
       await place.remove()
     })
     await fc.assert(
-      fc.asyncProperty(anyScene, (scene) => play(store, scene)),
+      fc.property(anyScene, (scene) => play(store, scene)),
       { numRuns: RUNS, endOnFailure: true },
     )
   },
@@ -179,45 +179,42 @@ test(
       ranges: fc.array(anyRange, { minLength: 4, maxLength: 4 }),
       orders: fc.array(anyTerms(['a', 'b', 'c.d']), { minLength: 2, maxLength: 2 }),
     })
-    const property = fc.asyncProperty(
-      fc.noBias(scene),
-      async ({ common, rare, ranges, orders }) => {
-        const store = await (await memoryPlace()).open(env, { nodeId: 'a' })
-        await store.write(
-          Array.from({ length: 300 }, (_, n) => ({
-            path: `x/0/${n}`,
-            decide: () => rare[n] ?? common[n % common.length]!,
-          })),
-        )
-        const { entries } = await store.list(GLOB)
-        const indexes = new Indexes({
-          store,
-          env,
-          index: { [GLOB]: ['a', 'b', 'a:keys', 'c.d:keys'] },
-        })
-        const states = [new State({ store, env }), new State({ store, env, indexes })]
-        const table = new EntryTable(() => 0)
-        for (const entry of entries) table.set(entry.path, { ...entry, node: 'a', atMs: 0 })
-        const device = new Answers(table, new Overlay(table))
-        const paths = (list: readonly { path: string }[]) => list.map(({ path }) => path)
-        for (const range of [...ranges, ...orders.map((orderBy): Range => ({ orderBy }))]) {
-          const whole = answer(entries, { ...range, limit: undefined })
-          for (let from = 0; from <= whole.length; from += 11) {
-            const options = { ...range, limit: from % 2 === 0 ? 11 : 2, after: whole[from - 1] }
-            const page = paths(whole.slice(from, from + options.limit))
-            for (const state of states) expect(paths(await state.list(GLOB, options))).toEqual(page)
-            const after = options.after && {
-              ...options.after,
-              data: JSON.parse(options.after.data!) as unknown,
-            }
-            const selector = new Selector(targetOf(GLOB, { ...options, after }), table)
-            expect(paths(device.find(selector).versions)).toEqual(page)
+    const property = fc.property(fc.noBias(scene), async ({ common, rare, ranges, orders }) => {
+      const store = await (await memoryPlace()).open(env, { nodeId: 'a' })
+      await store.write(
+        Array.from({ length: 300 }, (_, n) => ({
+          path: `x/0/${n}`,
+          decide: () => rare[n] ?? common[n % common.length]!,
+        })),
+      )
+      const { entries } = await store.list(GLOB)
+      const indexes = new Indexes({
+        store,
+        env,
+        index: { [GLOB]: ['a', 'b', 'a:keys', 'c.d:keys'] },
+      })
+      const states = [new State({ store, env }), new State({ store, env, indexes })]
+      const table = new EntryTable(() => 0)
+      for (const entry of entries) table.set(entry.path, { ...entry, node: 'a', atMs: 0 })
+      const device = new Answers(table, new Overlay(table))
+      const paths = (list: readonly { path: string }[]) => list.map(({ path }) => path)
+      for (const range of [...ranges, ...orders.map((orderBy): Range => ({ orderBy }))]) {
+        const whole = answer(entries, { ...range, limit: undefined })
+        for (let from = 0; from <= whole.length; from += 11) {
+          const options = { ...range, limit: from % 2 === 0 ? 11 : 2, after: whole[from - 1] }
+          const page = paths(whole.slice(from, from + options.limit))
+          for (const state of states) expect(paths(await state.list(GLOB, options))).toEqual(page)
+          const after = options.after && {
+            ...options.after,
+            data: JSON.parse(options.after.data!) as unknown,
           }
+          const selector = new Selector(targetOf(GLOB, { ...options, after }), table)
+          expect(paths(device.find(selector).versions)).toEqual(page)
         }
-        for (const state of states) state.close()
-        await store.close()
-      },
-    )
+      }
+      for (const state of states) state.close()
+      await store.close()
+    })
     await fc.assert(property, { numRuns: RUNS, endOnFailure: true })
   },
   60_000 * RUNS,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { indexed } from './indexed.ts'
 
@@ -55,7 +55,7 @@ test('an index counts as a scan does, through large deletes amid other writes', 
   )
   const rounds = fc.array(fc.array(step, { minLength: 1, maxLength: 5 }), { maxLength: 5 })
   await fc.assert(
-    fc.asyncProperty(rounds, async (given) => {
+    fc.property(rounds, async (given) => {
       const { store, values, indexes, pass } = await indexed(INDEX)
       await store.write([...messagesOf('a', 8), ...messagesOf('b', 8)])
       await pass()

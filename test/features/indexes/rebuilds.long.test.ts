@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { put } from '../../store/suite/scene.ts'
 import { indexed } from './indexed.ts'
@@ -23,7 +23,7 @@ test('an index matches its entries, however its background work interleaves with
     modulus: fc.constantFrom(0, 500, 1000),
   })
   const steps = fc.array(fc.oneof(writes, writes, fc.constantFrom('slice', 'delete', 'rebuild')))
-  const property = fc.asyncProperty(steps, async (all) => {
+  const property = fc.property(steps, async (all) => {
     const { store, values, indexes, announce, giveSlices } = await sliced()
     const running: Promise<unknown>[] = []
     for (const step of all) {

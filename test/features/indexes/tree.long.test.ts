@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { COMPOSITE, compareKeys, type Key, keyOf } from '../../../src/core/query/key.ts'
 import { RecordReader, RecordWriter } from '../../../src/features/indexes/encoding.ts'
@@ -15,7 +15,7 @@ const anyKey = fc.oneof(
 
 const recordOf = (key: Key, value: Key = 0) => new RecordWriter().key(key).endKey().key(value)
 
-test('keys sort as words as they do as values, and come back the same', () => {
+test('keys sort as words as they do as values, and come back the same', async () => {
   const check = (keys: Key[]): void => {
     const tree = new RecordTree()
     for (const [at, key] of keys.entries())
@@ -25,7 +25,7 @@ test('keys sort as words as they do as values, and come back the same', () => {
     sorted.sort(([a], [b]) => compareKeys(a, b))
     expect(records.map((record) => [record.key(), record.key()])).toEqual(sorted)
   }
-  fc.assert(fc.property(fc.array(anyKey, { maxLength: 30 }), check), { numRuns: 300 })
+  await fc.assert(fc.property(fc.array(anyKey, { maxLength: 30 }), check), { numRuns: 300 })
   for (const time of [0n, 1767602580000000001n, 2n ** 63n - 1n])
     expect(new RecordReader(new RecordWriter().time(time).words, 0).time()).toBe(time)
 })
@@ -33,7 +33,7 @@ test('keys sort as words as they do as values, and come back the same', () => {
 test.each([
   ['short', 25_000, () => 0],
   ['long', 80, (n: number) => (n * 37) % 900],
-])('a tree of %s records and its snapshots agree with a map', (_, size, padding) => {
+])('a tree of %s records and its snapshots agree with a map', async (_, size, padding) => {
   const keyAt = (n: number) => `${n}`.padStart(5, '0') + '€'.repeat(padding(n))
   const all = (tree: RecordTree, from: Key, isDescending: boolean) =>
     Array.from(tree.from(recordOf(from), isDescending), (each) => `${each.text()}=${each.text()}`)
@@ -72,7 +72,7 @@ test.each([
     }
   }
   const steps = fc.noBias(fc.array(anyStep, { minLength: 8, maxLength: 8 }))
-  fc.assert(fc.property(steps, play), { numRuns: 3, endOnFailure: true })
+  await fc.assert(fc.property(steps, play), { numRuns: 3, endOnFailure: true })
 })
 
 test('a small bigint is encoded as its number, and -0 as 0', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   judgeAbsence,
@@ -104,7 +104,7 @@ test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
   expect(judgeAbsence(known, { ...findings, ...seen })).toBe(verdict)
 })
 
-test('absence is a delete only with proof', () => {
+test('absence is a delete only with proof', async () => {
   const timestamp = fc.bigInt({ min: 0n, max: 5n })
   const incarnation = fc.constantFrom(undefined, 'process1', 'process2', 'epoch.run1', 'epoch.run2')
   const records = fc.option(
@@ -128,7 +128,7 @@ test('absence is a delete only with proof', () => {
       incarnation,
     },
   })
-  fc.assert(
+  await fc.assert(
     fc.property(records, sightings, (known, seen) => {
       if (judgeAbsence(known, seen) !== 'deleted') return
       expect(known?.rewound).toBe(false)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isForGo } from '../../../src/features/pivot/protocol/wire.ts'
 
@@ -14,7 +14,7 @@ test.each([
   expect(isForGo({ path: 'users/a', created: 1n, updated: 0n, origin: '', data })).toBe(fits)
 })
 
-test('a number fits exactly if JSON.parse finds it finite, however deep it lies', () => {
+test('a number fits exactly if JSON.parse finds it finite, however deep it lies', async () => {
   const fits = (data: string) => isForGo({ path: 'a', created: 1n, updated: 0n, origin: '', data })
   const number = fc
     .tuple(
@@ -24,7 +24,7 @@ test('a number fits exactly if JSON.parse finds it finite, however deep it lies'
       fc.constantFrom('', 'e99', 'e100', 'E+299', 'e300', 'e308', 'e0309', 'e-999', 'e1000'),
     )
     .map((parts) => parts.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(number, { maxLength: 2 }), (numbers) => {
       const data = `{"\\"1e999":[${numbers.join(' ,')}],"b":"1e999"}`
       expect(fits(data)).toBe(numbers.every((text) => Number.isFinite(Number(text))))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Refusal, RoomMember } from '../../../src/client.ts'
 import { CHARACTERS_PER_TICK, MAX_MEMBERS, TICK_MS } from '../../../src/features/presence/room.ts'
@@ -60,10 +60,10 @@ function simulated({ maxBytes = Infinity, readOnly = [] as string[] } = {}) {
   return { env, watchBudget, join, tick: () => env.advance(TICK_MS) }
 }
 
-test('through joins, reconnects and stalls, each reader has one frame in flight and ends with the newest states', () => {
+test('through joins, reconnects and stalls, each reader has one frame in flight and ends with the newest states', async () => {
   const action = fc.constantFrom('join', 'set', 'hide', 'leave', 'read', 'tick', 'crowd')
   const steps = fc.array(fc.tuple(action, fc.constantFrom(...'abcd')), { minLength: 30 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (played) => {
       const { env, join, tick } = simulated()
       const members = new Map<string, ReturnType<typeof join>>()

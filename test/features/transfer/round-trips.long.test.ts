@@ -1,5 +1,5 @@
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -50,7 +50,7 @@ async function read(bytes: Buffer, file: string) {
 
 test('any entries come back from CSV and TSV, and no cell is a formula', async () => {
   const format = fc.constantFrom(['a.csv', ','], ['a.tsv', '\t'])
-  const property = fc.asyncProperty(collection, format, async (all, [file, delimiter]) => {
+  const property = fc.property(collection, format, async (all, [file, delimiter]) => {
     const lines = all.map((data, at) => `${JSON.stringify({ path: `a/${at}`, data })}\n`)
     const bytes = await buffer(
       tablePieces(Readable.from(Buffer.from(lines.join(''))), file, delimiter, false),
@@ -66,7 +66,7 @@ test('any entries come back from CSV and TSV, and no cell is a formula', async (
 
 test('any table of texts is read alike from each format', async () => {
   const table = fc.array(fc.tuple(text, text), { minLength: 1 })
-  const property = fc.asyncProperty(table, async (pairs) => {
+  const property = fc.property(table, async (pairs) => {
     const records = pairs.map(([a, b], at) => ({ id: `${at}`, a, b }))
     const rows = [['id', 'a', 'b'], ...records.map((record) => Object.values(record))]
     const csv = (sign: string) => rows.map((row) => row.map(csvCell).join(sign)).join('\n')

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Holder } from '../../../src/server/tokens/permissions.ts'
 import { listTeamWarnings } from '../../../src/server/tokens/pitfalls.ts'
@@ -29,7 +29,7 @@ test.each(['red', 'a:b', '$&', '","x":"', '\\u002a', '%2A', '＊', '__proto__', 
   (team) => expect(roleOf(roles, `editor:${team}`)).toEqual(editorOf(team)),
 )
 
-test('a team that is accepted gives valid permissions, which cover no other team', () => {
+test('a team that is accepted gives valid permissions, which cover no other team', async () => {
   const unit = fc.constantFrom(...'aA*/{}.%:"\\ ＊／\u0301\n'.split(''), '{sub}', '{team}', '%2F')
   const name = fc.string({ unit, maxLength: 3 })
   const property = fc.property(name, name, (own, other) => {
@@ -38,7 +38,7 @@ test('a team that is accepted gives valid permissions, which cover no other team
     for (const team of [own, other, 'ada', own.normalize('NFKC'), own.trim(), own.toLowerCase()])
       expect(holder.may('read', `teams/${team}/ada/1`)).toBe(team === own)
   })
-  fc.assert(property, { seed: firstSeed(), numRuns: runCount(300, { soak: 20_000 }) })
+  await fc.assert(property, { seed: firstSeed(), numRuns: runCount(300, { soak: 20_000 }) })
 })
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SkerryError } from '../../../src/core/errors.ts'
 import { backupPieces } from '../../../src/store/backup/reader.ts'
@@ -58,7 +58,7 @@ test('a backup excludes the writes made while it is taken', async () => {
 
 test('a backup that was cut short anywhere is refused', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 0, max: backup.length - 1 }), async (length) => {
+    fc.property(fc.integer({ min: 0, max: backup.length - 1 }), async (length) => {
       const reading = collect(backupItems(inPieces(backup.subarray(0, length), 65_536)))
       await expect(reading).rejects.toMatchObject({ code: 'SKERRY_BACKUP_INVALID' })
     }),
@@ -85,7 +85,7 @@ test('a multi-part backup is read part by part, and refused if it is truncated a
 
 test('bytes that are not a backup are refused with a Skerry error', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
       const reading = collect(backupItems(inPieces(bytes, 50)))
       await expect(reading).rejects.toBeInstanceOf(SkerryError)
     }),

@@ -2,8 +2,8 @@ import type { FastifyReply } from 'fastify'
 import { hash } from 'node:crypto'
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
-import parseRange from 'range-parser'
 import { targetQuery } from '../../../server/http/address.ts'
+import { selectRange } from '../../../server/http/range.ts'
 import { encodingOf } from '../../../server/rest/compression.ts'
 import { conditionOf } from '../../../server/rest/conditions.ts'
 import { contentTypeOf } from './files.ts'
@@ -12,9 +12,6 @@ const COMPRESSIBLE = /^text\/|\b(json|xml|wasm|ttf|otf)\b/
 
 /** Brotli options for static files. The quality is higher than for API responses, as a file is compressed once. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }
-
-/** The result of `range-parser` for a range behind the end of the file. */
-const UNSATISFIABLE = -1
 
 export class Asset {
   /** The file's SHA-256, in base64url. */
@@ -45,17 +42,13 @@ export class Asset {
     if (conditionOf(headers)?.ifNoneMatch?.includes(this.hash)) return reply.code(304).send()
     void reply.type(this.#type)
     const { range = '', 'if-range': known = strongTag } = headers
-    if (range.startsWith('bytes=') && known === strongTag) {
-      const { length } = this.#bytes
-      const ranges = parseRange(length, range, { combine: true })
-      if (ranges === UNSATISFIABLE)
-        return reply.code(416).header('content-range', `bytes */${length}`).send()
-      // HTTP allows the whole file as the answer to malformed ranges, and to several.
-      if (typeof ranges !== 'number' && ranges.length === 1) {
-        const { start, end } = ranges[0]!
-        void reply.code(206).header('content-range', `bytes ${start}-${end}/${length}`)
-        return reply.send(this.#bytes.subarray(start, end + 1))
-      }
+    const { length } = this.#bytes
+    const part = known === strongTag ? selectRange(range, length) : undefined
+    if (part === 'unsatisfiable')
+      return reply.code(416).header('content-range', `bytes */${length}`).send()
+    if (part) {
+      void reply.code(206).header('content-range', `bytes ${part.start}-${part.end}/${length}`)
+      return reply.send(this.#bytes.subarray(part.start, part.end + 1))
     }
     if (encoding !== 'br' && encoding !== 'gzip') return reply.send(this.#bytes)
     const packed = await (this.#packed[encoding] ??=

@@ -1,14 +1,11 @@
 import type { FastifyReply } from 'fastify'
 import { extension } from 'mime-types'
 import { Readable } from 'node:stream'
-import parseRange from 'range-parser'
 import { type FileReference, passiveType, SVG, UNKNOWN_TYPE } from '../../../core/file.ts'
 import { logged } from '../../../server/http/ending.ts'
+import { selectRange } from '../../../server/http/range.ts'
 import { conditionOf, etagOf } from '../../../server/rest/conditions.ts'
 import type { Volume } from '../../../store/volume.ts'
-
-/** The result of `range-parser` for a range behind the end of the file. */
-const UNSATISFIABLE = -1
 
 /** Control characters, marks that reorder text, halves of surrogate pairs, and what file systems forbid in a name. */
 const UNSAFE_IN_NAME = /[\p{Cc}\p{Cs}\p{Bidi_Control}\\/:*?"<>|]/gu
@@ -37,25 +34,14 @@ export async function send(
   })
   if (conditionOf(headers)?.ifNoneMatch?.includes($file)) return reply.code(304).send()
   const { range = '', 'if-range': known = etag } = headers
-  const ranges = known === etag ? rangesIn(range, size) : []
-  if (ranges === UNSATISFIABLE)
+  const part = known === etag ? selectRange(range, size) : undefined
+  if (part === 'unsatisfiable')
     return reply.code(416).header('content-range', `bytes */${size}`).send()
-  // HTTP allows the whole file as the answer to malformed ranges, and to several.
-  const part = typeof ranges !== 'number' && ranges.length === 1 ? ranges[0] : undefined
   const { start, end } = part ?? { start: 0, end: size - 1 }
   if (part) void reply.code(206).header('content-range', `bytes ${start}-${end}/${size}`)
   void reply.type(served).header('content-length', end + 1 - start)
   const bytes = method === 'HEAD' ? [] : volume.read($file, start, end + 1)
   return reply.send(logged(reply, Readable.from(bytes, { objectMode: false })))
-}
-
-function rangesIn(range: string, size: number) {
-  if (!range.startsWith('bytes=')) return []
-  // `-N` asks for the last N bytes. HTTP gives all of a shorter file, but the parser refuses that.
-  const isLonger = (suffix: string) => Number(/^\s*-(\d+)\s*$/.exec(suffix)?.[1]) > size
-  if (!range.slice('bytes='.length).split(',').some(isLonger))
-    return parseRange(size, range, { combine: true })
-  return size === 0 ? [] : [{ start: 0, end: size - 1 }]
 }
 
 /** Returns the reference's name, or else the end of the entry's path with the extension of the type. */

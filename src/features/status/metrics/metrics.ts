@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import type { Socket } from 'node:net'
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
+import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { Counter, Gauge, type Registry } from 'prom-client'
 import { MAX_NAMED_PEERS, type NodeParts } from '../../../server/feature.ts'
 import type { KeyLag } from '../../../sync/peers/lag.ts'
@@ -24,7 +24,7 @@ export class Metrics {
   readonly requests: RequestFigures
   readonly refusals: Counter<'code'>
   readonly #parts: NodeParts
-  readonly #loop: IntervalHistogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
+  readonly #loop: ELDHistogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   readonly #connections = new Set<Socket>()
   readonly #unwatch: () => void
   #changes = 0

@@ -31,7 +31,7 @@ test('"create if missing" does not reset an evicted counter, and the leader repo
   const { office, shop, total, withheld, command } = await evicted()
   await shop.state.set(PATH, { n: 0 }, { ifNoneMatch: '*' })
   await shop.state.add(PATH, { n: 5 })
-  await expect.poll(withheld).toEqual([{ n: 5 }])
+  await expect.poll(() => withheld()).toEqual([{ n: 5 }])
   expect(await total()).toEqual({ n: 1000 })
   expect((await command('status')).stdout).toContain('replace evicted entries')
   const { stdout, stderr } = await command('withheld')
@@ -51,10 +51,10 @@ test('after the leader has reset an evicted counter, further additions of the fo
   const { state } = await startShop()
   await state.set(PATH, { n: 0 })
   await state.add(PATH, { n: 5 })
-  await expect.poll(withheld).toEqual([{ n: 5 }])
+  await expect.poll(() => withheld()).toEqual([{ n: 5 }])
   await office.state.set(PATH, { n: 1005 })
   await state.add(PATH, { n: 2 })
-  await expect.poll(total).toEqual({ n: 1007 })
+  await expect.poll(() => total()).toEqual({ n: 1007 })
 })
 
 test.each([
@@ -65,7 +65,7 @@ test.each([
   async (flag, result) => {
     const { office, shop, total, withheld, command } = await evicted()
     await (await tablet().visit(shop)).set(PATH, { n: 1 })
-    await expect.poll(withheld).toEqual([{ n: 1 }])
+    await expect.poll(() => withheld()).toEqual([{ n: 1 }])
     await office.state.patch(PATH, { isBooked: true })
     await shop.state.set('sales/later', 1)
     await expect.poll(() => shop.state.keys('sales/*')).toEqual([PATH])
@@ -90,7 +90,7 @@ test('a new machine does not overwrite the old entries that it has not fetched',
   const { shop, startShop, total, withheld } = await evicted()
   await shop.close()
   await (await startShop({ ...EVICTING, data: await directory() })).state.set(PATH, { n: 0 })
-  await expect.poll(withheld).toEqual([{ n: 0 }])
+  await expect.poll(() => withheld()).toEqual([{ n: 0 }])
   expect(await total()).toEqual({ n: 1000 })
 })
 
@@ -114,14 +114,14 @@ test('an entry that the follower still has can be deleted and created again', as
 test('a version stays withheld when the follower starts to share its path both ways', async () => {
   const { office, shop, startShop, total, withheld } = await evicted()
   await shop.state.set(PATH, { n: 0 })
-  await expect.poll(withheld).toEqual([{ n: 0 }])
+  await expect.poll(() => withheld()).toEqual([{ n: 0 }])
   await shop.close()
   const { state } = await startShop({ pushKey: [], keys: ['sales/*'] })
   await state.add(PATH, { n: 5 })
   await state.set('sales/later', 1)
   await expect.poll(() => office.state.get('sales/later')).toBeTruthy()
   expect(await total()).toEqual({ n: 1000 })
-  await expect.poll(withheld).toEqual([{ n: 5 }])
+  await expect.poll(() => withheld()).toEqual([{ n: 5 }])
 })
 
 test('a write to an evicted path is withheld if it is made before a two-way pattern has brought the entry back', async () => {
@@ -140,7 +140,7 @@ test('a two-way pattern brings the evicted entries back at once, and the followe
   await expect.poll(() => total(twoWay)).toEqual({ n: 1000 })
   await expect.poll(async () => (await command('status')).stdout).toMatch(/^All is well.*in step/)
   await twoWay.state.delete(PATH)
-  await expect.poll(total).toBeUndefined()
+  await expect.poll(() => total()).toBeUndefined()
 })
 
 test.each(['its data', 'a new machine'])(
