@@ -1,10 +1,10 @@
 # The image of a node. From the top of the repository: docker build --file deploy/Dockerfile --tag skerry .
-FROM node:24-slim AS package
+FROM node:26-slim AS package
 WORKDIR /src
 COPY . .
 RUN npm ci && mkdir /package && npm pack --pack-destination /package
 
-FROM node:24-slim
+FROM node:26-slim
 RUN --mount=type=bind,from=package,source=/package,target=/package \
     npm install --global --no-audit --no-fund /package/skerry-*.tgz \
     && npm cache clean --force \

@@ -19,7 +19,7 @@ const BUNDLED_LICENCES = ['countries-list/LICENSE', 'jsonc-parser/LICENSE.md']
 const FOR_NODE = {
   format: 'esm',
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   logLevel: 'warning',
 }
 

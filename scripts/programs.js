@@ -2,7 +2,7 @@
 import { build } from 'esbuild'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 
-const THREAD = { platform: 'node', format: 'cjs', target: 'node20.19' }
+const THREAD = { platform: 'node', format: 'cjs', target: 'node26' }
 const BROWSER = { platform: 'browser', format: 'iife', target: 'es2022' }
 
 const PROGRAMS = {

@@ -16,13 +16,9 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 24]
     # As root on Debian, the tests install PostgreSQL, Redis and Chromium instead of skipping.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       # The tests keep their data in /dev/shm, which has only 64 MB by default.
       options: --init --shm-size=2g
     steps:
@@ -48,6 +44,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run demo:once

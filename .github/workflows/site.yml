@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - id: pages
         uses: actions/configure-pages@v5
       - run: npm run docs:site

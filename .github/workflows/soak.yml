@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 300
     # As root on Debian, the tests install PostgreSQL, Redis and Chromium instead of skipping.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v5

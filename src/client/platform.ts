@@ -1,6 +1,6 @@
 // Structural types for the platform, so that the client needs neither DOM nor Node types and tests can pass fakes.
 
-/** The part of the WebSocket API that the client needs. Browsers, Node 22 and the package `ws` provide it. */
+/** The part of the WebSocket API that the client needs. Browsers, Node and the package `ws` provide it. */
 export interface SocketLike {
   readonly readyState: number
   send(text: string): void

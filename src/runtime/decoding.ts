@@ -35,7 +35,6 @@ function createDecoder(encoding = 'utf-8'): (piece?: Uint8Array) => string {
   return (piece) => {
     let text: string
     try {
-      // Without `stream`, Node 20 reads Windows-1252 as Latin-1, which has no €.
       text = decoder.decode(piece, { stream: piece !== undefined })
     } catch {
       throw new EncodingError(decoder.encoding)

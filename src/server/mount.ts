@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { type SkerryError, skerryError } from '../core/errors.ts'
 import { isLoopback } from './access/host.ts'
 import { answerRaw, failureJson } from './http/failure.ts'
+import { asksForWebSocket } from './http/request.ts'
 
 const PREFIX = /^(\/[\w~-][\w.~-]*)+$/
 
@@ -12,7 +13,7 @@ const CONNECTIONS = 'net.server.socket'
 
 const LOCALHOST = ['127.0.0.1', '::1']
 
-type Host = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
+type Host = Server & { shouldUpgradeCallback: (request: IncomingMessage) => boolean }
 
 /** The node's own HTTP server, and whether it may be offered to other machines. */
 export interface Mounted {
@@ -37,11 +38,11 @@ export function mount(host: Server, prefix: string, node: Mounted): void {
   intercept(host, prefix, node)
   // Node announces upgrades only to a server that listens for them.
   host.off('upgrade', refuseUnclaimed).on('upgrade', refuseUnclaimed)
-  ignoreOtherOffers(host, prefix)
+  ignoreOtherOffers(host as Host, prefix)
   watchForTwins(host, (twin) => {
     intercept(twin, prefix, node)
     const { shouldUpgradeCallback } = host as Host
-    if (shouldUpgradeCallback) Object.assign(twin, { shouldUpgradeCallback })
+    Object.assign(twin, { shouldUpgradeCallback })
   })
 }
 
@@ -104,12 +105,11 @@ function refuseUnclaimed(this: Server, _request: IncomingMessage, stream: Duplex
   refuse(stream, skerryError('UPGRADE_INVALID', 'no WebSocket is served at this path'))
 }
 
-/** Serves a request that offers HTTP/2, as those of Java do, as a plain one. Older versions of Node can't. */
+/** Serves a request that offers HTTP/2, as those of Java do, as a plain one. */
 function ignoreOtherOffers(host: Host, prefix: string): void {
-  const shouldUpgrade = host.shouldUpgradeCallback?.bind(host)
-  if (shouldUpgrade === undefined) return
+  const shouldUpgrade = host.shouldUpgradeCallback.bind(host)
   host.shouldUpgradeCallback = (request) => {
-    const isWebSocket = request.headers.upgrade?.toLowerCase() === 'websocket'
+    const isWebSocket = asksForWebSocket(request)
     if (below(prefix, request.url!) !== undefined) return isWebSocket
     return (isWebSocket || host.listenerCount('upgrade') > 1) && shouldUpgrade(request)
   }

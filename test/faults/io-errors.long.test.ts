@@ -88,7 +88,7 @@ test('another program neither sees a commit before its sync nor commits behind i
   await expect.poll(async () => (await fetch(`${url}/readyz`)).status).toBe(200)
   await ask('chair', { method: 'POST', body: JSON.stringify(distinctText(2).repeat(100)) })
   expect([...report.rows('SELECT path FROM entries')]).toEqual([['lamp']])
-  expect(report.get('PRAGMA data.integrity_check')).toEqual(['ok'])
+  expect(report.get('PRAGMA integrity_check')).toEqual(['ok'])
 })
 
 test.for([

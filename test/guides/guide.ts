@@ -82,7 +82,7 @@ export function project(): string {
   const dir = scratchDir()
   const bin = join(dir, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
-  // `.ci/versions` names an installation of the packed package.
+  // `.ci/run` names an installation of the packed package.
   const packed = process.env['GUIDE_MODULES']
   symlinkSync(packed ? join(packed, 'skerry') : root, join(dir, 'node_modules', 'skerry'))
   symlinkSync(

@@ -77,9 +77,9 @@ const USES = [
     test: 'test/features/accounts/mails.test.ts',
   },
   {
-    // Tried with 20, 22, 24 and 26. The range stays open, since the code does without this API.
+    // Tried with 26. The range stays open, since the code does without this API.
     dependency: 'node',
-    tried: '>=20.19',
+    tried: '>=26',
     file: 'src/server/mount.ts',
     sign: /socket: \{ server\?/,
     test: 'test/server/mount.test.ts',
@@ -87,7 +87,7 @@ const USES = [
   {
     // V8's async stack trace. Without it, a handler that awaits its own stop waits, and the node warns.
     dependency: 'node',
-    tried: '>=20.19',
+    tried: '>=26',
     file: 'src/server/machine/call-tracker.ts',
     sign: /prepareStackTrace/,
     test: 'test/events/consumer-stop.test.ts',
@@ -101,8 +101,6 @@ const PATCHES = [
   ['src/server/http/listener.ts', 'server.closeIdleConnections', 'test/server/stop.test.ts'],
   ['src/server/mount.ts', 'host.emit', 'test/server/mount.test.ts'],
   ['src/server/mount.ts', 'host.shouldUpgradeCallback', 'test/server/mount.test.ts'],
-  ['src/store/sqlite/driver.ts', 'process.emitWarning', '.ci/versions'],
-  ['src/store/sqlite/threads/database.ts', 'process.emitWarning', '.ci/versions'],
 ] as const
 
 /** Assignments of functions that patch no library: they fill in a documented hook, or an object of Skerry's own. */

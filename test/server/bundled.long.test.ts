@@ -22,8 +22,7 @@ test.each<[string, BuildOptions]>([
 ])('a server that is bundled into %s runs without the package', async (file, options) => {
   const cwd = await directory()
   await mkdir(join(cwd, 'node_modules'))
-  for (const native of ['node_modules/@photostructure', 'node_modules/classic-level'])
-    await symlink(resolve(native), join(cwd, native))
+  await symlink(resolve('node_modules/classic-level'), join(cwd, 'node_modules/classic-level'))
   await build({
     stdin: { contents: PROGRAM, resolveDir: resolve() },
     outfile: join(cwd, file),

@@ -66,7 +66,7 @@ test.each([
   async (failure, status, more) => {
     const socket = new PassThrough()
     answerRaw(socket, failure)
-    const [head, body] = String(socket.read()).split('\r\n\r\n')
+    const [head, body] = String(socket.read(socket.readableLength)).split('\r\n\r\n')
     expect(head!.split('\r\n')).toEqual([
       ...[
         `HTTP/1.1 ${status}`,

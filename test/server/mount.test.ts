@@ -104,7 +104,7 @@ test('with two nodes on one server, other upgrades are still answered', async ()
     const headers = { connection: 'Upgrade', upgrade: 'h2c' }
     const asked = get(url + path, { headers, agent: false })
     const [answer] = (await once(asked, 'response')) as [IncomingMessage]
-    expect(answer.resume().statusCode).toBe('shouldUpgradeCallback' in server ? 200 : 400)
+    expect(answer.resume().statusCode).toBe(200)
   }
 })
 

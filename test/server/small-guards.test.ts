@@ -27,6 +27,6 @@ test('frames are not deflated for a client that limits the window, and a short o
     isFirst: true,
     isLast: true,
   })
-  const bytes = stream.read() as Buffer
+  const bytes = stream.read(stream.readableLength) as Buffer
   expect([bytes[0], bytes[1]]).toEqual([0xc1, bytes.length - 2])
 })

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import http, { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { type AddressInfo, connect } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { generate } from 'selfsigned'
@@ -140,12 +141,12 @@ test('commands and links say what is wrong with a certificate', async () => {
 test('the keys of tokens are fetched through the proxy', async () => {
   const { publicKey, privateKey } = await generateKeyPair('ES256')
   const keys = JSON.stringify({ keys: [await exportJWK(publicKey)] })
-  const { cert, private: key } = await generate(undefined, { keyType: 'ec' })
+  const names = [{ name: 'commonName', value: 'idp.example' }]
+  const { cert, private: key } = await generate(names, { keyType: 'ec', algorithm: 'sha256' })
   const port = await listening(createSecureServer({ cert, key }, (_, answer) => answer.end(keys)))
-  // A running Node 20 can't be given another authority.
-  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warnings.mockRestore())
-  vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
+  const authorities = getCACertificates()
+  setDefaultCACertificates([cert])
+  onTestFinished(() => setDefaultCACertificates(authorities))
   const proxy = await webProxy()
   setEnvironment({ HTTPS_PROXY: proxy.url, NODE_USE_ENV_PROXY: '1' })
   const jwt = { jwks: `https://idp.example:${port}/keys`, issuer: 'idp', audience: 'shop' }

@@ -41,8 +41,3 @@ test.each([
     process.exit(7)`)
   expect(ending).toEqual({ status: 7, stderr: '' })
 })
-
-test("the writer goes on after an app has emitted 'exit' itself", () => {
-  const ending = endingOf("process.emit('exit'); await writer.call('get', slow); process.exit(7)")
-  expect(ending).toEqual({ status: 7, stderr: '' })
-})

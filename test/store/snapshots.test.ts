@@ -28,7 +28,7 @@ async function scene() {
     /** True if no reader holds an old snapshot. */
     isLogFree: () => {
       writer.database.exec('PRAGMA busy_timeout = 0')
-      return writer.number('PRAGMA data.wal_checkpoint(TRUNCATE)') === 0
+      return writer.number('PRAGMA wal_checkpoint(TRUNCATE)') === 0
     },
     cursor: (chunks: Chunks<number>) =>
       new Cursor(snapshots, chunks, (error) => new Error(`explained: ${(error as Error).message}`)),

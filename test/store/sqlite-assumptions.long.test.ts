@@ -160,7 +160,7 @@ test('a program runs read-only SQL on its running node, which keeps its locks', 
       code: 'SKERRY_SQL_FAILED',
       message: containing(why),
     })
-  const alone = `const { DatabaseSync } = require('@photostructure/sqlite')
+  const alone = `const { DatabaseSync } = require('node:sqlite')
     new DatabaseSync(process.argv[1]).exec('PRAGMA journal_mode = DELETE')`
   expect(await refusalOf(process.execPath, '-e', alone, `${data}/data.sqlite`)).toContain('locked')
 })

@@ -14,9 +14,6 @@ test.each([
   ...['no such table: a', 'no such column: a'].map((words) => [words, 1, true] as const),
   ['malformed database schema (paths)', 1, true],
   ['unsupported file format', 1, true],
-  ['disk I/O error', undefined, true],
-  ['database disk image is malformed', undefined, true],
-  ['file is not a database', undefined, true],
   ['database is locked', undefined, false],
 ] as const)('the error "%s" with the code %s means damage: %s', (message, code, expected) => {
   expect(isDamage(sqliteError(message, code))).toBe(expected)

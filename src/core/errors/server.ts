@@ -18,7 +18,7 @@ export const serverErrors = {
   RUNTIME_UNSUPPORTED: {
     status: 500,
     message: (name: string) =>
-      `a node and its data files need Node.js 20.19 or newer, not ${name}; start this with 'node'. The client works in ${name}`,
+      `a node and its data files need Node.js 26 or newer, not ${name}; install it, and start this with 'node'`,
   },
   REQUEST_TIMEOUT: {
     status: 408,

@@ -3,7 +3,7 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createSecureServer } from 'node:https'
 import type { TlsOptions } from 'node:tls'
 import { oneAtATime } from './pipelined.ts'
-import { NodeRequest } from './request.ts'
+import { asksForWebSocket } from './request.ts'
 
 export interface ListenerOptions {
   readonly http: ServerOptions
@@ -19,7 +19,7 @@ export interface ListenerOptions {
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(oneAtATime(handle))
-    const options: ServerOptions = { ...http, IncomingMessage: NodeRequest }
+    const options: ServerOptions = { ...http, shouldUpgradeCallback: asksForWebSocket }
     const server = tls
       ? createSecureServer({ ...tls, ...options }, listener)
       : createServer(options, listener)

@@ -29,8 +29,7 @@ export class FunctionScope {
   }
 
   leave(owner: Owner): void {
-    // Before Node 24, an enabled scope slows down all promises.
-    if (this.#running.delete(owner) && this.#running.size === 0) this.#scope?.disable()
+    this.#running.delete(owner)
   }
 
   /** Runs the node's own work for a running function, with the filters that it invokes. */

@@ -60,6 +60,6 @@ function* faultsOf(connection: Connection, mark: number): Generator<string, void
   if (missing !== undefined) yield missing
   for (const [why] of connection.rows('SELECT why FROM losses'))
     yield `found before: ${String(why)}`
-  const [found] = connection.get('PRAGMA data.integrity_check(1)')!
+  const [found] = connection.get('PRAGMA integrity_check(1)')!
   if (found !== 'ok') yield `${DATABASE} is damaged: ${String(found)}`
 }

@@ -1,5 +1,3 @@
-import { createRequire } from 'node:module'
-import { resolve } from 'node:path'
 import { assertRunsOnNode } from '../../runtime/node.ts'
 import { FOUNDATION, SETTINGS, TABLES } from './schema.ts'
 
@@ -26,55 +24,18 @@ export interface Database {
   close(): void
 }
 
-/** The module `node:sqlite`, or an npm package with the same API. */
-export interface Driver {
-  readonly DatabaseSync: new (path: string, options?: { readonly readOnly: boolean }) => Database
-  readonly StatementSync: { readonly prototype: object }
-}
-
-// A bundle in CommonJS has no `import.meta`.
-const load = createRequire(import.meta.url || __filename)
-
-/** Names the SQLite driver for `require`: `node:sqlite` on Node 22.16 or later, otherwise an npm package. */
-export function driverName(): string {
-  assertRunsOnNode()
-  const warn = process.emitWarning.bind(process)
-  try {
-    // Node 22 warns that the module is experimental.
-    process.emitWarning = () => undefined
-    const own = process.getBuiltinModule('node:sqlite') as Driver | undefined
-    if (own !== undefined && 'setReturnArrays' in own.StatementSync.prototype) return 'node:sqlite'
-  } finally {
-    process.emitWarning = warn
-  }
-  try {
-    return load.resolve('@photostructure/sqlite')
-  } catch (cause) {
-    const remedy = 'run `npm install @photostructure/sqlite`, or use Node 22.16 or newer'
-    throw new Error(
-      `Node ${process.versions.node} has no SQLite, and its driver is not installed; ${remedy}`,
-      { cause },
-    )
-  }
-}
-
-let driver: Driver | undefined
-
 export function openDatabase(path: string, readOnly = false): Database {
-  driver ??= load(driverName()) as Driver
-  return new driver.DatabaseSync(path, { readOnly })
+  assertRunsOnNode()
+  // Not an import, which would fail before the check where the module is missing.
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
+  return new DatabaseSync(path, { readOnly }) as unknown as Database
 }
 
-/**
- * Opens a database file on the main thread, by attaching it to an in-memory database under the name `data`. Detaching
- * releases the file and its locks at once. For a file opened directly, the npm driver would release them only after
- * garbage collection.
- */
+/** Opens a database file on the main thread. */
 export function connect(path: string, readOnly = false): Connection {
   const settings = `PRAGMA busy_timeout = 5000; PRAGMA fullfsync = ON; PRAGMA temp_store = MEMORY;
-    ATTACH '${resolve(path).replaceAll("'", "''")}' AS data;
-    PRAGMA data.synchronous = FULL; PRAGMA data.cache_size = -16000`
-  return new Connection(openDatabase(':memory:', readOnly), settings, 'data')
+    PRAGMA synchronous = FULL; PRAGMA cache_size = -16000`
+  return new Connection(openDatabase(path, readOnly), settings)
 }
 
 export function createDatabase(path: string): void {
@@ -86,11 +47,9 @@ export class Connection {
   readonly database: Database
   readonly #statements = new Map<string, Statement>()
   readonly #iterators = new Set<IterableIterator<Row>>()
-  readonly #schema: string
   #isInTransaction = false
 
-  constructor(database: Database, settings: string, schema = 'main') {
-    this.#schema = schema
+  constructor(database: Database, settings: string) {
     this.database = database
     try {
       database.exec(settings)
@@ -136,7 +95,7 @@ export class Connection {
     this.#isInTransaction = true
     try {
       // The first read takes the snapshot.
-      if (kind === 'DEFERRED') this.get(`PRAGMA ${this.#schema}.schema_version`)
+      if (kind === 'DEFERRED') this.get('PRAGMA schema_version')
     } catch (error) {
       this.rollback()
       throw error
@@ -162,11 +121,7 @@ export class Connection {
     for (const rows of this.#iterators) rows.return?.()
     this.#iterators.clear()
     this.rollback()
-    try {
-      if (this.#schema !== 'main') this.database.exec(`DETACH ${this.#schema}`)
-    } finally {
-      this.database.close()
-    }
+    this.database.close()
   }
 
   #statement(sql: string): Statement {

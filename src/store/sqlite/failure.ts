@@ -8,11 +8,10 @@ const READ_ERRORS = [266, 522, 8458]
 /** A non-SQLite error code that means "reopen the database". Used if the writer thread or the WAL file is gone. */
 export const MUST_REOPEN = -1
 
-/** Recognises corruption by message, because the npm driver omits the code on some read errors. */
-const DAMAGE = /^(disk I\/O error|database disk image is malformed|file is not a database)/
+/** These errors have SQLite's generic code. */
 const DAMAGED_SCHEMA = /^(no such (table|column)|malformed database schema|unsupported file format)/
 
-/** Creates an error with a SQLite result code, like those that the SQLite drivers throw. */
+/** Creates an error with a SQLite result code, like those that `node:sqlite` throws. */
 export function sqliteError(message: string, errcode?: number): Error {
   return Object.assign(new Error(message), { errcode })
 }
@@ -24,14 +23,13 @@ export function codeOf(error: unknown): number | undefined {
 /** True if another connection has held a lock for longer than the busy timeout. The statement had no effect then. */
 export function isLocked(error: unknown): boolean {
   const code = codeOf(error)
-  if (code === undefined) return (error as Error).message === 'database is locked'
-  return (code & 255) === BUSY
+  return code !== undefined && (code & 255) === BUSY
 }
 
 /** True if a SQLite error means that part of the database file is corrupt or unreadable. */
 export function isDamage(error: unknown): boolean {
   const [code, { message }] = [codeOf(error), error as Error]
   if (DAMAGED_SCHEMA.test(message)) return true
-  if (code === undefined) return DAMAGE.test(message)
+  if (code === undefined) return false
   return [CORRUPT, NO_DATABASE].includes(code & 255) || READ_ERRORS.includes(code)
 }

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { metadataKey } from '../layout.ts'
 import { RECORD, SECRET_PREFIX } from '../records.ts'
-import type { Database, Row } from './driver.ts'
+import { type Database, openDatabase, type Row } from './driver.ts'
 
 /** The mode of a file that SQLite creates, before the umask. Report programs often run as another user. */
 const COPY_MODE = 0o644
@@ -33,11 +33,7 @@ export function vacuumTarget(
  * Copies a database without its secret metadata records: accounts, password hashes and signing keys. An empty target
  * keeps its mode.
  */
-export function writeReportCopy(
-  source: Database,
-  target: string,
-  open: (file: string) => Database,
-): void {
+export function writeReportCopy(source: Database, target: string): void {
   const existing = statSync(target, { throwIfNoEntry: false })
   if (existing?.size) throw new Error('output file already exists')
   // The draft has the secrets, and only its owner can enter this directory.
@@ -46,7 +42,7 @@ export function writeReportCopy(
   try {
     const file = join(directory, 'draft.sqlite')
     vacuumInto(source, file)
-    const draft = open(file)
+    const draft = openDatabase(file)
     try {
       for (const name of [SECRET_PREFIX, RECORD.accounts]) {
         const prefix = Buffer.from(metadataKey(name)).toString('hex')

@@ -21,7 +21,7 @@ export async function runReport<Row>(
   try {
     assertOneStatement(sql)
     const thread = startThread(SQLITE_REPORT, { file: join(dir, DATABASE), sql, values })
-    // The npm driver releases the file only when its thread ends.
+    // The thread closes the file after it has answered.
     const ended = new Promise((resolve) => thread.on('exit', resolve))
     const answer = once(thread, 'message')
     await Promise.allSettled([answer, ended])

@@ -67,7 +67,7 @@ export async function finishSalvage(dir: string): Promise<void> {
 
 async function copyRows(dir: string, pages: Pages, target: Connection): Promise<void> {
   // An unfinished file is thrown away, so it needs no log.
-  target.database.exec('PRAGMA data.journal_mode = MEMORY')
+  target.database.exec('PRAGMA journal_mode = MEMORY')
   target.begin('IMMEDIATE')
   // A page does not name its table, but each table has another number of columns.
   const columns = 'SELECT count(*) FROM pragma_table_info(?)'
@@ -91,5 +91,5 @@ async function copyRows(dir: string, pages: Pages, target: Connection): Promise<
   target.run('UPDATE progress SET writes = ?', await readMark(join(dir, MARK)))
   target.run(LOSE, `${DATABASE} can't be read in full`, 1)
   target.commit()
-  target.database.exec('PRAGMA data.journal_mode = WAL')
+  target.database.exec('PRAGMA journal_mode = WAL')
 }

@@ -216,17 +216,17 @@ function sizeOfStep(step: StoreStep): number {
 async function prepare(dir: string) {
   const connection = connect(join(dir, DATABASE))
   try {
-    if (connection.number('SELECT count(*) FROM data.sqlite_schema') === 0) {
+    if (connection.number('SELECT count(*) FROM sqlite_schema') === 0) {
       createDatabase(join(dir, DATABASE))
       await syncUpwards(dir)
     }
-    if (connection.number('PRAGMA data.application_id') !== APPLICATION) {
+    if (connection.number('PRAGMA application_id') !== APPLICATION) {
       throw new Error(`'${DATABASE}' is of another program`)
     }
-    const format = connection.number('PRAGMA data.user_version')
+    const format = connection.number('PRAGMA user_version')
     if (format > DATABASE_FORMAT) throw skerryError('DATA_DIR_NEWER', format, DATABASE_FORMAT)
     // A copy by `VACUUM INTO` has another journal mode, and so may a file that a database tool has opened.
-    const [mode] = connection.get('PRAGMA data.journal_mode = WAL')!
+    const [mode] = connection.get('PRAGMA journal_mode = WAL')!
     if (mode !== 'wal') throw new Error(`its journal mode stays '${String(mode)}', and must be WAL`)
     const writes = connection.number('SELECT writes FROM progress')
     const missing = missingWrites((await readMark(join(dir, MARK))) - writes)

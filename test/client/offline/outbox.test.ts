@@ -53,7 +53,7 @@ async function outboxWith(
     outbox.lost()
     void outbox.opened(hello)
   }
-  // Node 24 has Web Locks, and a delivery that a test leaves unanswered keeps the lock of this name.
+  // Node has Web Locks, and a delivery that a test leaves unanswered keeps the lock of this name.
   const name = randomUUID()
   const user = { name, platform: system, status, ask, reconnect, changed: () => undefined }
   const outbox = await openOutbox(storage, user)

@@ -1,4 +1,4 @@
-import { DatabaseSync } from '@photostructure/sqlite'
+import { DatabaseSync } from 'node:sqlite'
 import type { SqlDatabase } from '../../../src/client.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 

@@ -18,7 +18,6 @@ test('without classic-level, only the data of 0.1.0 is refused, and converts onc
   const install = (name: string) =>
     symlink(resolve('node_modules', name), join(cwd, 'node_modules', name))
   await mkdir(join(cwd, 'node_modules'))
-  await install('@photostructure')
   await build({
     stdin: { contents: PROGRAM, resolveDir: resolve() },
     outfile: join(cwd, 'main.cjs'),

@@ -22,7 +22,7 @@ export function* readSql(data: string, sql: string): Generator<Row, void> {
     yield statement.columns().map(({ name }) => name)
     const copy = vacuumTarget(connection.database, sql)
     if (copy === undefined) yield* connection.rows(sql)
-    else writeReportCopy(connection.database, copy, openDatabase)
+    else writeReportCopy(connection.database, copy)
   } catch (error) {
     throw skerryErrorFrom(error, 'SQL_FAILED', messageOf(error))
   } finally {
@@ -34,7 +34,6 @@ function open(data: string) {
   let file = data
   try {
     if (statSync(data).isDirectory()) file = join(data, DATABASE)
-    // `VACUUM INTO` and `sqlite_schema` mean the main database, so the file is not attached.
     return new Connection(
       openDatabase(file, true),
       'PRAGMA busy_timeout = 5000; PRAGMA schema_version',

@@ -1,27 +1,24 @@
 // The thread that runs one read-only statement, and posts its rows.
 import { parentPort, workerData } from 'node:worker_threads'
 import type { ReportData } from '../calls.ts'
-import type { Statement, Value } from '../driver.ts'
+import { openDatabase, type Statement, type Value } from '../driver.ts'
 import { vacuumTarget, writeReportCopy } from '../report-copy.ts'
-import { DatabaseSync, usingDriver } from './database.ts'
 
 /** The bound on a result, which is held in memory whole. Each value counts its length and `VALUE_BYTES`. */
 const MAX_MEBIBYTES = 64
 const VALUE_BYTES = 64
 
 const { file, sql, values } = workerData as ReportData
-usingDriver(() => {
-  const database = new DatabaseSync(file, { readOnly: true })
-  try {
-    database.exec('PRAGMA busy_timeout = 5000')
-    const statement = database.prepare(sql)
-    const copy = vacuumTarget(database, sql, values)
-    if (copy !== undefined) writeReportCopy(database, copy, (draft) => new DatabaseSync(draft))
-    parentPort!.postMessage(copy === undefined ? rowsOf(statement) : [])
-  } finally {
-    database.close()
-  }
-})
+const database = openDatabase(file, true)
+try {
+  database.exec('PRAGMA busy_timeout = 5000')
+  const statement = database.prepare(sql)
+  const copy = vacuumTarget(database, sql, values)
+  if (copy !== undefined) writeReportCopy(database, copy)
+  parentPort!.postMessage(copy === undefined ? rowsOf(statement) : [])
+} finally {
+  database.close()
+}
 
 function rowsOf(statement: Statement): object[] {
   statement.setReadBigInts(true)

@@ -2,16 +2,15 @@
 import { closeSync, openSync, statSync, writeSync } from 'node:fs'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Answer, Writer, WriterData } from '../calls.ts'
-import type { Statement } from '../driver.ts'
+import { openDatabase, type Statement } from '../driver.ts'
 import { MUST_REOPEN, sqliteError } from '../failure.ts'
-import { DatabaseSync, usingDriver } from './database.ts'
 
 const port = parentPort!
 const { file, settings, mark: markPath } = workerData as WriterData
 const markFile = openSync(markPath, 'r+')
-const database = usingDriver(() => new DatabaseSync(file))
+const database = openDatabase(file)
 // The first read creates the log.
-usingDriver(() => database.exec(`${settings}PRAGMA schema_version`))
+database.exec(`${settings}PRAGMA schema_version`)
 const paths = [file, `${file}-wal`]
 const inodes = paths.map((path) => statSync(path).ino)
 const statements = new Map<string, Statement>()
@@ -83,9 +82,7 @@ const writer: Writer = {
 
 port.on('message', ([method, ...values]: [keyof Writer, ...unknown[]]) => {
   try {
-    const result = usingDriver(() =>
-      (writer[method] as (...values: unknown[]) => unknown)(...values),
-    )
+    const result = (writer[method] as (...values: unknown[]) => unknown)(...values)
     if (method !== 'add') port.postMessage({ result } satisfies Answer)
   } catch (error) {
     const { message, errcode } = error as Error & { errcode: number }
