@@ -45,6 +45,8 @@ export interface Loss {
   readonly why: string
   /** True if any record may be among the lost data. False if only the most recent writes were lost. */
   readonly isOfAnyAge: boolean
+  /** True if the engine has already begun the new epoch, in the commit that first followed the loss. */
+  readonly hasNewEpoch?: boolean
   /** Marks this data loss as repaired. Until then, the engine reports the loss again at each start. */
   settle(): Promise<void>
 }

@@ -317,6 +317,10 @@ export class LocalStore implements port.Store {
     return records.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
   }
 
+  noteNow(name: string): Uint8Array | undefined {
+    return this.#engine.get(layout.metadataKey(name))
+  }
+
   async *scanNotes(prefix: string): AsyncGenerator<Required<port.MetadataRecord>[]> {
     for await (const chunk of this.#engine.scan(layout.prefixRange(layout.metadataKey(prefix))))
       yield chunk.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
@@ -535,7 +539,8 @@ export class LocalStore implements port.Store {
       // The recent changes in memory may include lost ones, and hide the versions that those had replaced.
       this.#feed.restart(this.#seq)
     }
-    await this.#renew(loss === undefined ? identities.renewed : identities.rewound)
+    if (!loss?.hasNewEpoch)
+      await this.#renew(loss === undefined ? identities.renewed : identities.rewound)
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
     if (loss !== undefined) await this.#recordListener?.()
   }
@@ -561,6 +566,7 @@ export class LocalStore implements port.Store {
       slice: new TimeSlice(this.#env, true),
       maxLoadedCharacters: this.#engine.maxLoadedCharacters,
       epoch: this.epoch,
+      run: this.run,
       clock: this.#clock,
       tombstoneTtlMs: this.#tombstoneTtlMs,
       corrections: this.#corrections,

@@ -103,6 +103,20 @@ const BACKED_UP = {
   superseded: 'superseded ',
   /** The positions of the devices whose copies were recovered. */
   recoveredFrom: 'recovered from',
+  /** The number and time of the last decision of a transaction or call, for each of the last runs that made any. */
+  lastDecisions: 'last decisions',
+  /** The number of decisions in each earlier run. */
+  earlierDecisions: 'decisions/',
+  /** The runs of which witnesses have shown decisions that the store lacks. */
+  lostDecisions: 'decisions lost',
+  /** One bit for each decision of a lost run that has returned by its seal. */
+  returnedDecisions: 'returned decisions/',
+  /** The last decisions of each peer, which this node shows as a witness. */
+  peerDecisions: 'peer decisions/',
+  /** The keys that sign decisions and seal the results of calls. Copies for reports omit them. */
+  decisionKeys: 'decision keys',
+  /** The time until which a store that began empty believes witnesses without a signature. */
+  newStoreUntil: 'new store until',
   /** The last fetched keys of the identity provider. */
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */

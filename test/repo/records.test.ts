@@ -11,10 +11,12 @@ const NAME =
 
 /** These files take every name from their callers. */
 const GENERIC = [
+  'src/features/postgres/store/replica.ts',
   'src/features/users/records.ts',
   'src/store/commit/group.ts',
   'src/store/local.ts',
   'src/store/reading.ts',
+  'src/store/shared/runs.ts',
   'src/store/store.ts',
 ]
 

@@ -22,7 +22,7 @@ const deleted: StoredVersion = { entry: tombstone, seq: 3, from: 'p' }
 function collecting(): Group {
   const group = new Group(
     {
-      ...{ nodeId: 'node', epoch: 'epoch', hash: env.hash },
+      ...{ nodeId: 'node', run: 'run', epoch: 'epoch', hash: env.hash },
       slice: new TimeSlice(env),
       clock: new HybridClock(() => env.now(), 0n),
       held: (path) => (path === tombstone.path ? deleted : undefined),

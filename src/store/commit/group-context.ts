@@ -13,6 +13,7 @@ import type { EngineOp } from '../engine.ts'
 
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
+  readonly run: string
   readonly clock: HybridClock
   readonly corrections: Corrections
   /** The age from which additions may fold. Default: 30 days. */

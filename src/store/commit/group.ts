@@ -1,4 +1,5 @@
 import { compareVersions, type Entry, sizeOf, timestampOf, tombstone } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
@@ -14,6 +15,7 @@ import {
   returnedWrite,
   wholeTimestamp,
 } from '../../core/merge/merge.ts'
+import { countDecision } from '../decisions.ts'
 import { conflictsOf } from '../history/conflict.ts'
 import { overwriteOps } from '../history/overwrite-log.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
@@ -146,10 +148,12 @@ export class Group extends Staging {
   async writeAll(writes: readonly Write[]): Promise<Written[]> {
     const written: Written[] = []
     const [first] = writes
+    let checked: Write | undefined
     for (const write of writes) {
       if (written.length > 0 && this.slice.isOver) await this.slice.next()
       if (write.check) {
         write.check(this)
+        checked = write
         written.push(left(undefined))
         continue
       }
@@ -175,7 +179,19 @@ export class Group extends Staging {
     }
     if (first?.hasKeyedItems && !written.some(({ isRetry }) => isRetry)) this.#keys.noteBatch(first)
     if (first?.outcomeOf) this.#keys.noteOutcome(first, first.outcomeOf(writes, written))
+    if (checked) this.#countDecision(checked, written, writes.some(isRange))
     return written
+  }
+
+  #countDecision({ onDecided }: Write, written: readonly Written[], hasRange: boolean): void {
+    const changed = written.filter((each) => each.changed && !each.isRetry)
+    if (changed.length === 0 && !hasRange) return
+    const { run, clock } = this.#context
+    const read = (name: string) =>
+      this.metadata.get(metadataKey(name))?.value ?? this.#context.note(metadataKey(name))
+    const { trail, records } = countDecision(read, run, Number(clock.time() / NS_PER_MS))
+    for (const { name, value } of records) this.keep({ key: metadataKey(name), value })
+    onDecided?.({ trail, entries: hasRange ? undefined : changed.map(({ entry }) => entry!) })
   }
 
   /** True if the current write request has read more stored data than the limit `maxLoadedCharacters` allows. */

@@ -139,7 +139,7 @@ export class PeerPositions {
 }
 
 /** True if a new epoch drops the checkpoint at `key`. Only the furthest position seen in a peer's feed is kept. */
-function endsWithEpoch(key: string): boolean {
+export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }
 

@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import { readCount, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { readTrail, type Trail } from '../../../store/decisions.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import { unpackIdentity } from '../../../store/epochs/identity.ts'
-import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
+import { FORMAT, FORMAT_KEY, IDENTITY_KEY, metadataKey } from '../../../store/layout.ts'
 import type { Follower } from '../../../store/store-engine.ts'
 import type { Queryable } from '../database.ts'
 import type { Copy } from './copy.ts'
@@ -21,6 +22,8 @@ export class Replica {
   follower: Follower | undefined
   /** Set if the database has lost commits that the copy had. The code that handles the loss clears it. */
   loss: string | undefined
+  /** The last decisions of the copy before that loss. */
+  decidedBeforeLoss: Trail = []
   /** Resolves once the store's listeners have dealt with the last commit of the copy. */
   told: Promise<unknown> = Promise.resolve()
   readonly #tables: Tables
@@ -110,6 +113,8 @@ export class Replica {
     this.#isAstray = true
     if (copy.label?.isWhole && (await this.#tables.includes(copy.label, database)) === false) {
       this.loss = WENT_BACK
+      if (copy.damage === undefined)
+        this.decidedBeforeLoss = readTrail((name) => copy.engine.get(metadataKey(name)))
       await copy.clear(true)
     } else if (copy.label || copy.damage) await copy.clear()
     await copy.write([], { life, position, id, isWhole: false })

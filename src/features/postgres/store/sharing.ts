@@ -1,12 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readCount, readTuple, unpack } from '../../../core/codec.ts'
 import type { Env } from '../../../core/env.ts'
 import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { PeriodicTask } from '../../../core/periodic-task.ts'
 import { serial } from '../../../core/serial.ts'
-import type { EngineOp, LossListener, Trouble, TroubleListener } from '../../../store/engine.ts'
-import { packIdentity, startRun, unpackIdentity } from '../../../store/epochs/identity.ts'
-import { CLOCK_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
+import type { LossListener, Trouble, TroubleListener } from '../../../store/engine.ts'
+import { planRun, planRunAfterLoss } from '../../../store/shared/runs.ts'
 import type { Follower, Sharing, StoreStep } from '../../../store/store-engine.ts'
 import type { Connection } from '../database.ts'
 import { codeOf } from '../primary.ts'
@@ -313,7 +311,11 @@ export class PostgresSharing implements Sharing {
       const term = lease.term ?? head.term + 1
       await this.#tables.beat(transaction, { ...head, holder: lease.server, term })
       if (term === head.term) return void (await transaction.end('COMMIT'))
-      const ops = this.#newRun()
+      const { engine } = this.#copy
+      const ops =
+        replica.loss === undefined
+          ? planRun(engine, this.#env)
+          : await planRunAfterLoss(engine, this.#env, replica.decidedBeforeLoss)
       const end = await this.#tables.append(transaction, head, ops)
       await transaction.end('COMMIT')
       await replica.apply(ops, end)
@@ -325,18 +327,10 @@ export class PostgresSharing implements Sharing {
     })
   }
 
-  /** Begins a run of the feed, as each start of a node on its own disk does. */
-  #newRun(): EngineOp[] {
-    const [identity, clock] = [IDENTITY_KEY, CLOCK_KEY].map((key) => this.#copy.engine.get(key))
-    if (!identity || !clock) return []
-    const seq = readCount(readTuple(unpack(clock), 'clock')[0], 'sequence')
-    const value = packIdentity(startRun(this.#env, unpackIdentity(identity), seq + 1))
-    return [{ key: IDENTITY_KEY, value }]
-  }
-
   #reportLoss(listener: LossListener): void {
     const settle = async () => void (this.#lost = undefined)
-    if (this.#lost !== undefined) listener({ why: this.#lost, isOfAnyAge: false, settle })
+    if (this.#lost !== undefined)
+      listener({ why: this.#lost, isOfAnyAge: false, hasNewEpoch: true, settle })
   }
 
   #assertWorking(): void {
