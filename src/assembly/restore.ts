@@ -8,9 +8,7 @@ import { plugins } from './plugins.ts'
 import { buildDataDirectory } from './staging.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { machineEnv } from '../server/machine/env.ts'
-import { Restores } from '../server/devices/recovery/restores.ts'
-import { markUnseen } from '../server/devices/records.ts'
-import { pauseAfterRestore } from '../state/action-pause.ts'
+import { prepareRecovery } from '../server/devices/recovery/after-restore.ts'
 import { FolderVolume } from '../store/folder-volume.ts'
 import { FILES } from '../store/volume.ts'
 import { stepsOf } from '../store/items.ts'
@@ -27,7 +25,6 @@ import {
   gapsIn,
   isOfEmptyStart,
   MANIFEST_FILE,
-  markRestored,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
 import {
@@ -149,11 +146,8 @@ async function restoreRecords(
     if (store.beganEmpty && !manifest.beforeEmptyStart)
       await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
     const isWhole = gapsIn(manifest).records === 0 && manifest.loss === undefined
-    await new Restores(store).record(engines.get(STORE)!, isWhole, () =>
-      markRestored(store, Date.parse(manifest.taken)),
-    )
-    await markUnseen(store)
-    await pauseAfterRestore(store, machineEnv)
+    const takenMs = Date.parse(manifest.taken)
+    await prepareRecovery(store, engines.get(STORE)!, machineEnv, { takenMs, isWhole })
     const hasAccounts = (await store.notes(`${RECORD.accounts}user/`)).length > 0
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()

@@ -1,4 +1,5 @@
 import type { UnseenDevices } from './devices.ts'
+import { counted } from './fleet/format.ts'
 
 // What `skerry recover --devices` reports to the operator.
 
@@ -31,6 +32,22 @@ export interface CopyChange {
     | undefined
 }
 
+/** The lost decisions of transactions and calls that no seal has brought back. */
+export interface MissingDecisions {
+  /** The number that witnesses have shown. There may be more. */
+  readonly count: number
+  /** The period in which they were made, in ms since the Unix epoch. Its start is absent if it is unknown. */
+  readonly sinceMs?: number
+  readonly untilMs: number
+}
+
+export function describeMissing({ count, sinceMs, untilMs }: MissingDecisions): string {
+  // eslint-disable-next-line no-restricted-globals -- It converts a given time, and reads nothing from the machine.
+  const format = (ms: number) => new Date(ms).toISOString()
+  const period = `${sinceMs ? `after ${format(sinceMs)} and ` : ''}up to ${format(untilMs)}`
+  return `At least ${counted(count, 'lost call or transaction has', 'lost calls or transactions have')} not returned whole (made ${period}).`
+}
+
 /** The answer to `POST /_skerry/recover` with `devices`. */
 export interface DeviceRecoveryReport {
   readonly counts: Record<CopyChange['outcome'], number>
@@ -46,4 +63,5 @@ export interface DeviceRecoveryReport {
   readonly hasActions?: true
   /** Set while its actions and transactions wait for `skerry recover --resume`. */
   readonly awaitsResume?: true
+  readonly missing?: MissingDecisions | undefined
 }

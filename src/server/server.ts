@@ -18,6 +18,7 @@ import type { Store } from '../store/store.ts'
 import { Sync } from '../sync/sync.ts'
 import { Devices } from './devices/devices.ts'
 import { pauseToReport } from './devices/recovery/paused-actions.ts'
+import { PeerWitnesses } from './devices/recovery/peer-witnesses.ts'
 import { originForm, outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
@@ -155,6 +156,7 @@ export class Server {
     this.#lag = this.#createLagWatch(log)
     this.#devices = this.#createDevices()
     this.#socketMemory = new SocketMemory(this.#accessControl.capacity.maxSocketBytes)
+    this.#links.extend((sync) => new PeerWitnesses(sync.context, this.#devices.recovery.witnesses))
     this.#live = this.#createLiveSockets()
     this.#upgrades = this.#createUpgrades()
     this.#inFlight = this.#createInFlight()

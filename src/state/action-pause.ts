@@ -1,17 +1,18 @@
 import { pack, unpack } from '../core/codec.ts'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
-import { readMetadata } from '../store/reading.ts'
+import type { LostRun } from '../store/decisions.ts'
 import { RECORD } from '../store/records.ts'
 import type { Store } from '../store/store.ts'
+import { type DecisionStore, LostDecisions } from './lost-decisions.ts'
 
 /** Nobody resumes a node without actions. If its app gets some much later, they must not begin paused. */
-const MAX_PAUSE_MS = 30 * 86_400_000
+const MAX_RESTORE_PAUSE_MS = 30 * 86_400_000
 
-type PauseStore = Pick<Store, 'notes' | 'saveNotes' | 'lead'>
+type PauseStore = DecisionStore & Pick<Store, 'saveNotes' | 'lead'>
 
-/** What has paused the actions: a restore, or the option `pauseActions`. */
-export type PauseCause = 'restore' | 'option'
+/** What has paused the actions: a restore, the proof of lost decisions, or the option `pauseActions`. */
+export type PauseCause = 'restore' | 'loss' | 'option'
 
 const nowMs = (env: Env) => Number(env.now() / NS_PER_MS)
 
@@ -21,56 +22,62 @@ export function pauseAfterRestore(store: PauseStore, env: Env): Promise<void> {
 }
 
 /**
- * Refuses actions and transactions after a restore, until an operator resumes them. Before the lost entries are back,
- * a booked seat looks free, and an invoice number unused.
+ * Refuses actions and transactions after a loss, until an operator resumes them. Before the lost entries are back, a
+ * booked seat looks free, and an invoice number unused.
  */
 export class ActionPause {
+  readonly losses: LostDecisions
   /** True once a call or a transaction has met the pause. */
   hasRefused = false
+  /** The lost runs that wait for a resume, as last read. */
+  lostRuns: readonly LostRun[] = []
   readonly #store: PauseStore
   readonly #env: Env
   readonly #option: boolean | undefined
-  /** Whether the store had a pause at the last read; undefined before the first. */
-  #isStored: boolean | undefined
+  #isRestored = false
+  /** The revision of the losses at the last read; undefined before the first. */
+  #readAt: number | undefined
 
   /** @param option the option `pauseActions`, which overrides the store */
   constructor(store: PauseStore, env: Env, option: boolean | undefined) {
+    this.losses = new LostDecisions(store)
     this.#store = store
     this.#env = env
     this.#option = option
   }
 
-  /** False once it is certain that nothing is paused, so that a transaction need not wait for `assertRunning`. */
-  get mayBePaused(): boolean {
-    // A backup can replace a shared store while its servers run.
-    return this.#option ?? (this.#isStored !== false || this.#store.lead !== undefined)
-  }
-
   /** The cause of the pause as last read; undefined if there is none. */
   get cause(): PauseCause | undefined {
-    if (this.#option) return 'option'
-    return this.#isStored ? 'restore' : undefined
+    if (this.#option !== undefined) return this.#option ? 'option' : undefined
+    if (this.#isRestored) return 'restore'
+    return this.lostRuns.length > 0 || this.losses.hasUnsaved ? 'loss' : undefined
   }
 
-  async refresh(): Promise<void> {
-    if (this.#option || !this.mayBePaused) return
-    const stored = await readMetadata(this.#store, RECORD.actionsPausedAt)
+  refresh(): void {
+    const stored = this.#store.noteNow(RECORD.actionsPausedAt)
     const ageMs = stored ? nowMs(this.#env) - (unpack(stored) as number) : Infinity
-    // A resume may have overtaken the read.
-    this.#isStored = this.mayBePaused && ageMs < MAX_PAUSE_MS
+    this.#isRestored = ageMs < MAX_RESTORE_PAUSE_MS
+    this.lostRuns = this.losses.listOpen()
+    this.#readAt = this.losses.revision
   }
 
   /** @throws SKERRY_ACTIONS_PAUSED */
-  async assertRunning(): Promise<void> {
-    await this.refresh()
+  assertRunning(): void {
+    // Other servers of a shared store change its records too.
+    const isCurrent = this.#readAt === this.losses.revision && this.#store.lead === undefined
+    if (!isCurrent || this.#isRestored) this.refresh()
     if (this.cause === undefined) return
     this.hasRefused = true
     throw skerryError('ACTIONS_PAUSED')
   }
 
-  /** Ends the pause of a restore for good. */
-  async resume(): Promise<void> {
-    await this.#store.saveNotes([{ name: RECORD.actionsPausedAt }])
-    this.#isStored = false
+  /**
+   * Ends the pause for the restore and the lost runs that were last read.
+   * @param isForced true to give those runs up, so that late devices don't pause the node again
+   */
+  async resume(isForced: boolean): Promise<void> {
+    const ended = [{ name: RECORD.actionsPausedAt }, { name: RECORD.newStoreUntil }]
+    await this.losses.settle(this.lostRuns, isForced, ended)
+    this.refresh()
   }
 }

@@ -245,7 +245,7 @@ export class ValueState {
    * @throws what `decide` and {@link ValueState.batch} throw
    * @throws SKERRY_CALL_MISTAKEN if `decide` breaks those rules
    * @throws SKERRY_TRANSACTION_BUSY after 10 s of conflicts; SKERRY_FUNCTIONS_BUSY after 10 s without memory
-   * @throws SKERRY_ACTIONS_PAUSED after a restore, until `skerry recover --resume`
+   * @throws SKERRY_ACTIONS_PAUSED after a loss, until `skerry recover --resume`
    * @example
    * await state.transaction(async (read) => {
    *   const [last] = await read.list<Invoice>('invoices/*', { orderBy: 'number', order: 'desc', limit: 1 })

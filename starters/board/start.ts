@@ -22,6 +22,8 @@ const node = await createServer({
   tokenFile,
   managePeople: true,
   app: 'dist',
+  // An open browser would take a reset of the data for a loss, which pauses actions.
+  pauseActions: false,
   backup: { dir: 'backups', every: '1d', keep: 14 },
 })
 if (isFirstStart) await addSamples(node)

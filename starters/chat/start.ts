@@ -28,7 +28,8 @@ const send: SendMail = async (mail) =>
   smtp ? smtp.sendMail(mail) : console.log(`\nMail to ${mail.to}\n${mail.text}`)
 
 const node = await createChat(
-  { data: 'data/node', port: Number(PORT), tokenFile, app: 'dist' },
+  // An open browser would take a reset of the data for a loss, which pauses actions.
+  { data: 'data/node', port: Number(PORT), tokenFile, app: 'dist', pauseActions: false },
   {
     baseURL: `http://127.0.0.1:${PORT}`,
     trustedOrigins: [`http://localhost:${PORT}`],

@@ -108,6 +108,7 @@ const messages: Message[] = [
   { kind: 'confirmed', id: 2, held: [0] },
   { kind: 'evicted', versions: [{ path: 'sales/1', stamp: entry.created }] },
   { kind: 'evicted-up-to', cutoffs: [{ glob: 'sales/*', stamp: entry.created }] },
+  { kind: 'decided', decided: 'signed', isOfReceiver: true },
 ]
 
 /** The message with its bytes as they stand by themselves: decoded ones are views of the frame. */

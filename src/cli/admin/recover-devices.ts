@@ -1,5 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { COPY_OUTCOMES, type DeviceRecoveryReport } from '../../core/device-recovery.ts'
+import {
+  COPY_OUTCOMES,
+  describeMissing,
+  type DeviceRecoveryReport,
+} from '../../core/device-recovery.ts'
 import { counted, countOf } from '../../core/fleet/format.ts'
 import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
@@ -51,7 +55,12 @@ export async function recoverFromDevices(
     const report = await ask(dryRun)
     const { counts, absent, asked, erased } = report
     const heading = dryRun ? 'Nothing was written. Without --dry-run' : 'Done'
-    if (isFirst || totalOf(report) > 0 || (erased.length > 0 && !dryRun))
+    if (
+      isFirst ||
+      totalOf(report) > 0 ||
+      (report.missing && absent.length === 0) ||
+      (erased.length > 0 && !dryRun)
+    )
       writeOut(json ? `${JSON.stringify(report)}\n` : textOf(report, flags, heading), json)
     const left =
       counts.conflict +
@@ -60,7 +69,10 @@ export async function recoverFromDevices(
       (wait || drop ? 0 : absent.length) +
       (drop ? 0 : erased.length)
     if (left > 0 && !dryRun) process.exitCode = 1
-    if (!wait || absent.length === 0) return
+    if (!wait || absent.length === 0) {
+      if (report.missing && !dryRun && !drop) process.exitCode = 1
+      return
+    }
     except.push(...asked)
     await sleep(POLL_MS)
   }
@@ -75,7 +87,7 @@ function textOf(
   { drop, dismiss, overwrite, wait }: DeviceFlags,
   heading: string,
 ): string {
-  const { counts, changes, absent, erased, unseen } = report
+  const { counts, changes, absent, erased, unseen, missing } = report
   const refiltered = changes.filter(
     ({ outcome, values }) => outcome === 'conflict' && values?.filtered,
   )
@@ -129,6 +141,8 @@ function textOf(
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
     unseen !== undefined &&
       `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
+    missing !== undefined &&
+      `${describeMissing(missing)} The devices that made them may still bring them. Those by REST, by the app's server or by an older app can't return whole: check your rules by hand, and resume with --force.`,
     report.awaitsResume &&
       'Actions and transactions are paused. Once all devices are recovered, run: skerry recover --resume',
   ]
@@ -142,7 +156,7 @@ function adviceOnActions({ counts, changes }: DeviceRecoveryReport): (string | f
   const flags = [...users].map((user) => `--trust ${escapeLine(shellWord(user))}`).join(' ')
   return [
     users.size > 0 &&
-      `Entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
+      `Without the seal of their call, entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
     counts.added + counts.changed + counts.deleted > 0 &&
       'Recovered entries pass no action. If an action or a job of the app has run since the loss, check that nothing was booked or numbered twice.',
   ]

@@ -63,7 +63,7 @@ export function addRecover(program: Command): void {
     .addOption(done.conflicts(['from', 'dryRun', 'drop']))
     .option('--accept-loss', 'with --done: accept that missing evicted entries are lost')
     .addOption(
-      new Option('--resume', 'run actions and transactions again after a restore').conflicts([
+      new Option('--resume', 'run actions and transactions again after a loss').conflicts([
         'devices',
         'from',
         'done',
@@ -71,7 +71,10 @@ export function addRecover(program: Command): void {
         'drop',
       ]),
     )
-    .option('--force', 'with --resume: do not wait for devices or peers that may have lost entries')
+    .option(
+      '--force',
+      'with --resume: do not wait for lost calls, or for devices or peers that may have lost entries',
+    )
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)

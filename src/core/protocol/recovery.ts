@@ -6,7 +6,12 @@ export interface NodePosition {
   /** Names the node's current start and the earlier ones. Only nodes read it. */
   readonly run: string
   readonly seq: number
+  /** The node's last decisions up to here, with its signature. Only nodes read it. */
+  readonly decided?: string | undefined
 }
+
+/** The timestamp of an offered copy whose data is the seal of a call, as a JSON string. */
+export const SEAL_STAMP = '1'
 
 /** The most starts that a run names. A node remembers as many. */
 export const STARTS_KEPT = 10
@@ -115,10 +120,14 @@ function recoverRequest(step: string, data: string, ticket = ''): string {
 
 /**
  * Tells a device of the node's new position, ahead of any message that may show data of that position.
- * @param isSameRun true to leave out the run, which the device knows
+ * @param sent the device's last position. The notice leaves out what has not changed since.
  */
-export function positionNotice(position: NodePosition, isSameRun: boolean): string {
-  return isSameRun ? `{"seq":${position.seq}}` : JSON.stringify(position)
+export function positionNotice({ run, seq, decided }: NodePosition, sent: NodePosition): string {
+  return JSON.stringify({
+    run: run === sent.run ? undefined : run,
+    seq,
+    decided: decided === sent.decided ? undefined : decided,
+  })
 }
 
 /**

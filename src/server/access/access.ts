@@ -34,6 +34,8 @@ export interface Principal {
   readonly roles?: readonly string[] | undefined
   /** True if identified by a token. */
   readonly authenticated: boolean
+  /** True for a token or a user of a token file, whom an operator has chosen. Accounts and JWTs lack it. */
+  readonly isInTokenFile?: boolean | undefined
   /** True for a caller without a token on a node that accepts tokens. A missing permission then gives 401, not 403. */
   readonly anonymous: boolean
   /** The token's expiry in ms since the Unix epoch; undefined if it never expires. */

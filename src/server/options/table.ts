@@ -219,7 +219,7 @@ const data = group('Data', {
   pauseActions: {
     kind: value<boolean>('true or false', (given) => typeof given === 'boolean'),
     text: 'Refuse actions and transactions [during a recovery](operate/backup.md#recover-the-work-of-actions), or with `false` never.',
-    unset: 'after a restore',
+    unset: 'after a known loss',
   },
   strict: {
     kind: alwaysOn('strict: false'),

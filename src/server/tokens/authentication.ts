@@ -258,6 +258,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       userName,
       roles,
       authenticated,
+      isInTokenFile: holder.isInTokenFile,
       anonymous: false,
       expiresMs,
       nodes,

@@ -60,7 +60,7 @@ export function assertPlace(place: unknown): asserts place is string {
 
 interface HolderOptions extends Pick<
   Principal,
-  'userName' | 'roles' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
+  'userName' | 'roles' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn' | 'isInTokenFile'
 > {
   readonly anonymous?: boolean
   /** The user id that replaces `{sub}` in the paths of permissions. If absent, paths with `{sub}` grant nothing. */
@@ -73,6 +73,7 @@ export class Holder implements Principal {
   readonly userName: string | undefined
   readonly roles: readonly string[] | undefined
   readonly authenticated: boolean
+  readonly isInTokenFile: boolean | undefined
   readonly anonymous: boolean
   readonly expiresMs: number | undefined
   readonly nodes: readonly string[] | undefined
@@ -98,6 +99,7 @@ export class Holder implements Principal {
       nodes,
       place,
       isWithdrawn,
+      isInTokenFile,
       subject,
     }: HolderOptions = {},
   ) {
@@ -109,6 +111,7 @@ export class Holder implements Principal {
     this.userName = userName
     this.roles = roles
     this.authenticated = !anonymous
+    this.isInTokenFile = isInTokenFile && !anonymous
     this.anonymous = anonymous
     const paths: Record<Verb, string[]> = {
       read: [],

@@ -126,6 +126,7 @@ function tokenGrant(
   const definition = JSON.stringify([name, permissions, options])
   if (known?.definition === definition) return known
   const principal = new Holder(name, permissions, {
+    isInTokenFile: true,
     isWithdrawn: () => grant.isWithdrawn,
     ...options,
   })

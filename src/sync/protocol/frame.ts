@@ -217,6 +217,8 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   confirmed: format('shared', { id: count, held: counts }),
   evicted: format('shared', { versions: list(evictedVersion) }),
   'evicted-up-to': format('shared', { cutoffs: list(cutoff) }),
+  // No permission needed: only a text with the receiver's own signature has an effect.
+  decided: format('none', { decided: text, isOfReceiver: flag }),
 }
 
 const KINDS = Object.keys(FORMATS) as Kind[]

@@ -59,7 +59,11 @@ export class RecoveryRequests {
       else if (fields.has('offer')) this.#listener.prompted(field('offer'))
       else if (this.position) {
         const { position } = this
-        this.position = { run: field<string | null>('run') ?? position.run, seq: field('seq') }
+        this.position = {
+          run: field<string | null>('run') ?? position.run,
+          seq: field('seq'),
+          decided: field<string | null>('decided') ?? position.decided,
+        }
         this.#listener.moved(position)
       }
     })

@@ -9,12 +9,12 @@ export class Positions {
   current: NodePosition | undefined
   /** True if the runs have changed since the last save. That needs a save even if no entry has changed. */
   isUnsaved = false
-  readonly #seqs = new Map<string, number>()
+  readonly #newest = new Map<string, NodePosition>()
   /** The positions that this tab has checked with a node. The storage and other tabs may still have them. */
   readonly #checked = new Map<string, number>()
 
   get all(): NodePosition[] {
-    return [...this.#seqs].map(([run, seq]) => ({ run, seq })).slice(-MAX_POSITIONS)
+    return [...this.#newest.values()].slice(-MAX_POSITIONS)
   }
 
   /** Adds the positions that were saved with entries or acknowledgements. */
@@ -26,16 +26,18 @@ export class Positions {
   /** Moves on to the position of the connected node, and forgets those that were checked with it. */
   advance(current: NodePosition | undefined, checked: readonly NodePosition[] = []): void {
     this.isUnsaved ||=
-      checked.some(({ run }) => run !== current?.run) || (!!current && !this.#seqs.has(current.run))
+      checked.some(({ run }) => run !== current?.run) ||
+      (!!current && !this.#newest.has(current.run))
     for (const { run, seq } of checked) {
       this.#checked.set(run, seq)
-      if (seq >= (this.#seqs.get(run) ?? 0)) this.#seqs.delete(run)
+      if (seq >= (this.#newest.get(run)?.seq ?? 0)) this.#newest.delete(run)
     }
     this.current = current
     if (current) this.#raise(current)
   }
 
-  #raise({ run, seq }: NodePosition): void {
-    this.#seqs.set(run, Math.max(seq, this.#seqs.get(run) ?? 0))
+  #raise(position: NodePosition): void {
+    const { run, seq } = position
+    if (seq >= (this.#newest.get(run)?.seq ?? 0)) this.#newest.set(run, position)
   }
 }

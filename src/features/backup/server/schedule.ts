@@ -3,6 +3,8 @@ import { NS_PER_MS } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { sleep } from '../../../core/sleep.ts'
+import { StoreKeys } from '../../../server/devices/recovery/keys.ts'
+import type { Witnesses } from '../../../server/devices/recovery/witnesses.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { TimeBudget } from '../../../server/http/budget.ts'
 import { warnOperator } from '../../../server/log.ts'
@@ -92,8 +94,10 @@ export class BackupSchedule {
     return Number(this.#context.env.now() / NS_PER_MS)
   }
 
-  start(): void {
+  /** @param witnesses hears the manifests, which may show decisions that the node has lost */
+  start(witnesses?: Witnesses): void {
     const { store } = this.#context
+    this.#series.witnesses = witnesses
     if (store.lead) this.#unwatch = store.lead((leads) => this.#restart(leads))
     else this.#restart(true)
   }
@@ -183,7 +187,14 @@ export class BackupSchedule {
     if (isLost || areMissing !== this.#wereMissing) this.#last = await this.#scan()
     this.#wereMissing = areMissing
     const isRepaired = this.#last?.usersError !== undefined && (await this.#series.canReadUsers())
-    if (this.#dueInMs === 0 || isRepaired) await this.#take(signal)
+    if (this.#dueInMs === 0 || isRepaired || this.#lacksKey) await this.#take(signal)
+  }
+
+  /** True if the store has made a key since the last backup. After its restore, no seal of a call could be opened. */
+  get #lacksKey(): boolean {
+    const { store, env } = this.#context
+    const { madeMs = 0 } = new StoreKeys(store, env)
+    return madeMs > this.#last!.startedMs && madeMs <= this.#nowMs
   }
 
   #scan(): Promise<Taken | undefined> {

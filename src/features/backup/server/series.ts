@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { messageOf } from '../../../core/errors.ts'
 import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
+import type { Witnesses } from '../../../server/devices/recovery/witnesses.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import {
   type BackupEncryption,
@@ -37,6 +38,8 @@ export interface Written extends Taken {
 
 /** The dated backups in the directory of the option `backup`. They are the only stored state of the schedule. */
 export class BackupSeries {
+  /** Set once the node has its parts, before the first scan. */
+  witnesses: Witnesses | undefined
   readonly dir: string
   readonly #context: NodeContext
   readonly #keep: number
@@ -77,6 +80,7 @@ export class BackupSeries {
   async scan(nowMs: number): Promise<Taken | undefined> {
     const all = await datedBackups(this.dir)
     this.#isLastEncrypted = all.at(-1)?.manifest.format === 3
+    for (const { manifest } of all) await this.witnesses?.hear(manifest.decided)
     const { epoch } = this.#context.store
     const own = all.filter(({ manifest }) => manifest.epoch === epoch)
     const beganEmpty = own.length === 0 && (await this.#beganEmpty())
@@ -122,6 +126,7 @@ export class BackupSeries {
     if (this.#isLastEncrypted && !encryption) throw new Error(UNENCRYPTED)
     const name = datedName(new Date(startedMs))
     const folder = join(this.dir, name)
+    const decided = this.witnesses?.decided
     let usersError: string | undefined
     // Read the users after the records: a node refuses a token file that is older than its store.
     const finish = async () => {
@@ -131,6 +136,7 @@ export class BackupSeries {
           (error) => void (usersError = messageOf(error)),
         ))
       return {
+        ...(decided && { decided }),
         ...(files && { users: await addToBackup(folder, files, encryption?.encrypt) }),
         ...(this.#beforeEmptyStart.length > 0 && { beforeEmptyStart: this.#beforeEmptyStart }),
       }

@@ -188,6 +188,7 @@ export class Signer {
         "the token was issued before the node's clock was set back",
       )
     const principal = new Holder(user.id, user.rights, {
+      isInTokenFile: true,
       expiresMs,
       userName: user.name,
       roles: user.roles,
