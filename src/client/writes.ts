@@ -91,6 +91,8 @@ export interface PendingWrite {
   readonly checked?: true
   /** Internal. Set on a refused creation if this device has deleted its path since. */
   readonly isDeleted?: boolean
+  /** Internal. For a call: a position in each run of a lone node to which it was sent without an answer. */
+  readonly sentAt?: readonly { readonly run: string; readonly seq: number }[] | undefined
   /** Internal. Set once its call has failed, so that it is held after each refusal, and under any user. */
   readonly hasFailed?: true
   /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */

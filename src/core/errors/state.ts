@@ -166,6 +166,11 @@ export const stateErrors = {
     message: () =>
       'actions and transactions are paused while the node recovers lost entries; nothing was written. Try again once its operator has followed skerry status',
   },
+  CALL_IN_DOUBT: {
+    status: 409,
+    message: (path: string) =>
+      `the node has lost data since the call '${excerpt(path)}' was sent, so it may have run already; check its result, and then dismiss it or retry it by its path`,
+  },
   CALL_INVALID: {
     status: 409,
     message: (path: string, why: string) => `'${excerpt(path)}' is the call of an action, ${why}`,

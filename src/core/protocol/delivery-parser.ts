@@ -7,6 +7,8 @@ import { assertHonoured, assertNoSearch } from '../mistakes/narrowing.ts'
 import { isGlob } from '../path.ts'
 import { MAX_BASE_CHARACTERS } from '../write-base.ts'
 import { invalid } from './requests-parser.ts'
+import { sentPositionsIn } from './recovery-parser.ts'
+import type { NodePosition } from './recovery.ts'
 import { CLIENT_ID, MAX_BATCH_WRITES } from './requests.ts'
 
 /** Matches the id of an app's start, as JSON text. A malformed one is ignored. */
@@ -33,6 +35,7 @@ const FIELDS = [
   'start',
   'ifExists',
   'ifAbsent',
+  'sentAt',
 ]
 
 /** A write that a client queued locally, possibly while offline, and has now sent to this node. */
@@ -53,6 +56,8 @@ export interface ReceivedWrite {
   readonly base?: string | undefined
   /** True if the client asks for a check of its patch. Clients of earlier releases don't. */
   readonly checked?: boolean
+  /** For a call: a position in each run to which it was sent without an answer. Clients up to 0.8.0 send none. */
+  readonly sentAt?: readonly NodePosition[] | undefined
   readonly setBack?: bigint | undefined
   /** `stepMs` in nanoseconds. */
   readonly step?: bigint | undefined
@@ -91,7 +96,10 @@ export function deliveryIn(json: string): (ReceivedWrite | ReceivedWrite[])[] {
     const place = placeIn(fields)
     const ifExists = fields.get('ifExists') === 'true'
     const checks = fields.get('checked') === 'true' ? { checked: true } : undefined
-    const placed = (write: ReceivedWrite) => Object.assign(write, { place, ifExists }, checks)
+    const sent = fields.has('sentAt')
+      ? { sentAt: sentPositionsIn(fields.get('sentAt')!) }
+      : undefined
+    const placed = (write: ReceivedWrite) => Object.assign(write, { place, ifExists }, checks, sent)
     if (fields.get('kind') !== '"batch"') {
       items.push(placed(readWrite(fields)))
       continue

@@ -1,3 +1,4 @@
+import type { NodePosition } from './recovery.ts'
 import type { Failure } from './requests.ts'
 
 // The request by which a device sends the writes that it has made and dated itself.
@@ -12,6 +13,11 @@ export interface OutboxPosition {
   readonly start?: string | undefined
   /** True if the write has a new client id only because it was restamped. No later write has passed it. */
   readonly inOrder?: boolean | undefined
+  /**
+   * For a call to a node that greets with `seals`: a position in each run to which it was sent without an answer. Each
+   * `run` is cut after its second word.
+   */
+  readonly sentAt?: readonly NodePosition[] | undefined
 }
 
 /** One write of a delivery. */
@@ -52,6 +58,7 @@ export function deliveredJson(write: DeliveredWrite): string {
   if (position) json += `,"outbox":"${position.outbox}","after":${position.after}`
   if (position?.start) json += `,"start":"${position.start}"`
   if (position?.inOrder) json += ',"inOrder":true'
+  if (position?.sentAt) json += `,"sentAt":${JSON.stringify(position.sentAt)}`
   if (write.ifExists) json += ',"ifExists":true'
   if (write.checked) json += ',"checked":true'
   if (write.ifAbsent) json += ',"ifAbsent":true'
@@ -80,6 +87,8 @@ export interface DeliveredAnswer {
   readonly partly?: boolean
   /** With `overruled`, for a marked call: its action has run, now or before, and the device's guess was ignored. */
   readonly ran?: boolean
+  /** With `ran`, if it has run now and was sent with `sentAt`: what it has written, which only the node can read. */
+  readonly seal?: string | undefined
   readonly error?: Failure | undefined
   /** With an error of a batch: the positions of the additions that lack their entry. The rest is written. */
   readonly waiting?: readonly number[] | undefined

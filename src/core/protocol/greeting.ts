@@ -57,6 +57,8 @@ export interface Hello {
   readonly recovers?: boolean
   /** The position of such a node, if it is alone. */
   readonly position?: NodePosition
+  /** True if such a node takes the `sentAt` of calls, and seals their results. Nodes of 0.8.0 don't. */
+  readonly seals?: boolean
   /** True if the node can stop a delivery at the first call that it does not accept. Nodes of 0.8.0 can't. */
   readonly stops?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */

@@ -20,6 +20,8 @@ const RUN = new RegExp(
   `^\\w{1,64} [0-9a-f]{32}( [0-9a-f]{${START_ID_DIGITS}}(\\.[0-9a-z]{1,11}){2}){1,${STARTS_KEPT}}$`,
 )
 
+const SHORT_RUN = /^\w{1,64} [0-9a-f]{32}$/
+
 /** Stands for a sequence number that a device has not sent, as those of 0.6.0 don't. No later start includes it. */
 export const UNKNOWN_SEQ = Number.MAX_SAFE_INTEGER
 
@@ -49,11 +51,22 @@ export interface Copy {
 export function subscriptionIn(data: string): { device: string; positions: NodePosition[] } {
   const { device, positions } = objectIn(data)
   const isPosition = (given: unknown): given is NodePosition => {
-    const { run, seq } = (given ?? {}) as Record<string, unknown>
-    return isRun(run) && isCount(seq)
+    const { run, seq, decided = '' } = (given ?? {}) as Record<string, unknown>
+    return isRun(run) && isCount(seq) && typeof decided === 'string'
   }
   if (isDevice(device) && isListOf(positions, isPosition)) return { device, positions }
   return invalid(`a device and up to ${MAX_POSITIONS} positions`)
+}
+
+/** Parses the field `sentAt` of a delivered call. */
+export function sentPositionsIn(json: string): NodePosition[] {
+  const isPosition = (given: unknown): given is NodePosition => {
+    const { run, seq } = (given ?? {}) as Record<string, unknown>
+    return typeof run === 'string' && SHORT_RUN.test(run) && isCount(seq)
+  }
+  const { sentAt } = objectIn(`{"sentAt":${json}}`)
+  if (isListOf(sentAt, isPosition)) return sentAt
+  throw skerryError('LIVE_MESSAGE_INVALID', `'sentAt' lists up to ${MAX_POSITIONS} positions`)
 }
 
 export function reportIn(data: string): CopyReport {

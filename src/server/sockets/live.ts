@@ -241,6 +241,7 @@ class LiveSocket {
       roles,
       alone,
       ...(store.durable && { recovers: true, position }),
+      ...(position && { seals: true }),
       ...greetedPermissions(this.#peer.principal),
       leader: this.#context.leader(),
     } satisfies Greeting

@@ -32,7 +32,7 @@ export interface Delivery {
  */
 export function* deliveriesOf(
   { client: own, writes, refused, retried }: Outgoing,
-  { principal, stops }: Partial<Pick<Hello, 'principal' | 'stops'>> = {},
+  { principal, stops, seals }: Partial<Pick<Hello, 'principal' | 'stops' | 'seals'>> = {},
   hasStopped = false,
 ): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
@@ -58,7 +58,8 @@ export function* deliveriesOf(
     }
     if (held.has(write)) continue
     const inOrder = client !== outbox && !!write.setBack && !retried.has(write.stamp)
-    const position = { outbox, after, inOrder }
+    const sentAt = seals && isCall(write) ? (write.sentAt ?? []) : undefined
+    const position = { outbox, after, inOrder, sentAt }
     let text = writeJson(write, position, ifExists)
     if (write.base && text.length > MAX_CHARACTERS_WITH_BASE)
       text = writeJson(withoutBase(write), position, ifExists)

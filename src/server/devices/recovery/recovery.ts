@@ -15,13 +15,15 @@ import { serial } from '../../../core/serial.ts'
 import type { ClientWrite } from '../../../state/writes/client-write.ts'
 import type { Principal } from '../../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
+import { StoreKeys } from './keys.ts'
 import { ListedCopies } from './listed.ts'
 import type { Decision } from './offer.ts'
 import { type AwaitedCopies, pauseToReport } from './paused-actions.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
-import { Starts } from './starts.ts'
+import { runIdOf, Starts } from './starts.ts'
 import { SupersededVersions } from './superseded.ts'
 import { awaitUploads, type Upload } from './uploads.ts'
+import { Witnesses } from './witnesses.ts'
 
 /** The interval at which a server reads the reports that other servers of its store have saved. */
 const REFRESH_MS = 10_000
@@ -56,6 +58,7 @@ type Round = DeviceRecoveryRequest & Pick<Decision, 'deferRaw'>
 
 /** Gets the entries that a lone node has lost back from its devices. `README.md` has the rules. */
 export class DeviceRecovery {
+  readonly witnesses: Witnesses
   readonly #parts: ChannelParts
   readonly #isAlone: () => boolean
   readonly #loading: PeriodicTask
@@ -71,8 +74,14 @@ export class DeviceRecovery {
   ) {
     const { store, env, failed } = parts
     const [starts, reports] = [new Starts(store, failed), new DeviceReports(store)]
+    const keys = new StoreKeys(store, env)
+    const pause = parts.state.parts.pause!
+    this.witnesses = new Witnesses(store, keys, pause, failed)
     this.#parts = {
       ...parts,
+      keys,
+      pause,
+      witnesses: this.witnesses,
       starts,
       reports,
       channels: new Set(),
@@ -89,9 +98,11 @@ export class DeviceRecovery {
         if (!this.#hasStarts) await starts.load()
         this.#hasStarts = true
         await reports.load()
-        await parts.state.parts.pause?.refresh()
+        await pause.losses.save()
+        pause.refresh()
         if (devices.unseen || (isFirst && starts.isRestored)) await devices.read()
         isFirst = false
+        if (store.durable) await keys.makeFirst()
         // Only a shared store has other writers.
         if (store.lead === undefined) void this.#loading.stop()
       } catch (error) {
@@ -111,7 +122,8 @@ export class DeviceRecovery {
   }
 
   get position(): NodePosition {
-    return this.#parts.starts.position
+    const { starts, witnesses } = this.#parts
+    return { ...starts.position, decided: witnesses.decided }
   }
 
   get unseen(): UnseenDevices | undefined {
@@ -129,11 +141,17 @@ export class DeviceRecovery {
     return new DeviceChannel(this.#parts, socket)
   }
 
-  /** Marks the delivered writes that a later recovery could replace. Only for a node that is durable and alone. */
+  /**
+   * Marks the delivered writes that a later recovery could replace, and the calls that may have run before a loss. Only
+   * for a node that is durable and alone.
+   */
   readonly protect = (writes: readonly ClientWrite[]): void => {
-    const { starts, reports } = this.#parts
+    const { starts, reports, pause } = this.#parts
     const { id, atMs } = starts.current
+    const mayBeLost = (sent: NodePosition) =>
+      !starts.knows(sent) || pause.losses.hasLostRun(runIdOf(sent.run))
     for (const write of writes) {
+      if (write.sentAt?.some(mayBeLost)) write.isInDoubt = true
       if (write.kind === 'add') write.needsEntry = reports.byDevice.size > 0
       else if (write.stamp / NS_PER_MS <= atMs) write.lateIn = id
     }
@@ -168,7 +186,8 @@ export class DeviceRecovery {
   }
 
   async #recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
-    const { store, reports, channels, listed } = this.#parts
+    const { state, store, reports, channels, listed, pause } = this.#parts
+    const hasActions = state.parts.rules.actions.all.length > 0
     const { dryRun, drop, dismiss, except } = request
     if (!drop && !this.#isAlone()) {
       const why =
@@ -210,9 +229,10 @@ export class DeviceRecovery {
       await write(report, { ...request, deferRaw: () => withRaw.add(report) })
     for (const report of withRaw) if (!silent.has(report.device)) await write(report, request)
     const left = reported()
-    // A reader's copy is not needed if its author's device has it too. Listing it would suggest `--trust`.
+    // A reader's copy is not needed if its author's device or a seal has it too. Listing it would suggest `--trust`.
     const writable = new Set<string>()
-    for (const report of dryRun && !drop && !dismiss && left.length > 1 ? left : []) {
+    const hasOtherSource = left.length > 1 || hasActions
+    for (const report of dryRun && !drop && !dismiss && hasOtherSource ? left : []) {
       const isComplete = await this.#ask(report, request, uploads, ({ outcome }, copy) => {
         if (WRITTEN.includes(outcome) && writable.size < MAX_WRITABLE) writable.add(versionOf(copy))
       })
@@ -238,14 +258,15 @@ export class DeviceRecovery {
       if (!dryRun) await reports.note({ ...report, count: 0 })
     }
     listed.endResponse()
-    const { parts } = this.#parts.state
-    const hasActions = parts.rules.actions.all.length > 0
-    const awaitsResume = pauseToReport(parts) === 'restore'
+    pause.refresh()
+    const awaitsResume = pause.cause !== 'option' && pauseToReport(state.parts) !== undefined
     return {
       ...result,
       unseen: this.unseen,
       ...(hasActions && { hasActions }),
       ...(awaitsResume && { awaitsResume }),
+      // A dry run has brought nothing back, so its count would include all that it lists.
+      missing: pause.cause && !dryRun ? pause.losses.findMissing() : undefined,
     }
   }
 
