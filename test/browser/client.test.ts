@@ -20,12 +20,12 @@ test('an app that imports neither actions nor presence does not download them', 
   expect(await weightOf('src/client/connect.ts')).toBeLessThan(28_900)
 })
 
-test('an offline app downloads less than 120 kB, and 146 kB with all optional parts', async () => {
+test('an offline app downloads less than 121 kB, and 147 kB with all optional parts', async () => {
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(120_000)
-  expect(all).toBeLessThan(146_000)
+  expect(offline).toBeLessThan(121_000)
+  expect(all).toBeLessThan(147_000)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {

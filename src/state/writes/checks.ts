@@ -32,6 +32,8 @@ export const ON_STORE = Symbol('onStore')
 export interface Recovery {
   /** Called with the data that the filter would have stored instead. */
   readonly onChanged?: (filtered: string) => void
+  /** True for an effect from the seal of a call. No filter is asked, since a refusal would leave half of the call. */
+  readonly isSealed?: boolean | undefined
 }
 
 export interface Checked {

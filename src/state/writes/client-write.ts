@@ -2,7 +2,7 @@ import { unmarked } from '../../core/action.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { deliveryIn, type ReceivedWrite } from '../../core/protocol/delivery-parser.ts'
 import type { DeliveredAnswer } from '../../core/protocol/delivery.ts'
-import type { Writer } from '../../store/store.ts'
+import type { Decided, Writer } from '../../store/store.ts'
 import { BatchError } from './batch.ts'
 
 /** A device's write with all that the node adds to it. */
@@ -18,7 +18,14 @@ export interface ClientWrite extends ReceivedWrite {
     readonly over: bigint | undefined
     /** True if the data is a device's own input, which the write filter may change. */
     readonly isRaw?: boolean
+    /** True if it comes from the seal of a call. */
+    readonly isSealed?: boolean
   }
+  /** True for a call that may have run in a part of the node's history that is lost. */
+  isInDoubt?: boolean
+  /** Set once this delivery has run the call: what that has committed, and the seal for its device. */
+  decided?: Decided | undefined
+  seal?: string | undefined
   /** True to have an addition to a missing entry wait on the client. */
   needsEntry?: boolean
   /** See `lateIn` of the store's `Delivery`. */
@@ -96,7 +103,7 @@ export async function deliverAllowed(
 /** Reduces a marked call to one write. The rest of its batch is only the device's guess of what the action writes. */
 function withoutGuess(item: DeliveryItem): DeliveryItem {
   const parts = [item].flat()
-  const { kind, path: marked, data, setBack, step, place } = parts[0]!
+  const { kind, path: marked, data, setBack, step, place, sentAt } = parts[0]!
   const path = kind === 'set' ? unmarked(marked) : undefined
   if (path === undefined) return item
   const { stamp } = parts.at(-1)!
@@ -104,7 +111,7 @@ function withoutGuess(item: DeliveryItem): DeliveryItem {
     (latest, part) => ((part.seen?.stamp ?? 0n) > (latest?.stamp ?? 0n) ? part.seen : latest),
     undefined,
   )
-  return { kind, path, data, setBack, step, place, stamp, seen, isMarked: true }
+  return { kind, path, data, setBack, step, place, sentAt, stamp, seen, isMarked: true }
 }
 
 /** Builds the answer to an offline client: the outcome of each item, and the conflict reports of its writes. */
@@ -120,6 +127,7 @@ export function resultsJson(
       return {
         outcome: 'overruled',
         ran: true,
+        seal: item.seal,
         ...(result.startsWith('partly') && { partly: true }),
       }
     if (result === 'partly') return { outcome: 'written', partly: true }

@@ -466,7 +466,7 @@ test('a tab of 0.5.0, which knows no actions, delivers a call once, and drops it
   await old.close()
 })
 
-test('after a loss, the copy of a call needs --trust like its effects, and runs nothing', async () => {
+test('after an empty start, the copy of a call needs --trust like its effects, and runs nothing', async () => {
   const calls = [{ verbs: ['read', 'write'], paths: ['book/*'] }]
   const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: [...CLERK, ...calls] })
   const node = await LoneNode.open({ tokenFile, actions: { 'book/*': book } })
@@ -479,9 +479,12 @@ test('after a loss, the copy of a call needs --trust like its effects, and runs 
   const skipped = /^skipped\tbook\/.*call of an action[^]*plausible, add: --trust ada$/m
   expect(await node.recover()).toMatchObject(said(1, skipped))
   expect(await node.state.keys()).toEqual([])
-  const added = /3 added\.\nRecovered entries pass no action/
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, added))
+  const added = /lacks the key.*\nDone: 3 added, 1 skipped\.[^]*Recovered entries pass no action/
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, added))
   expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
+  await node.recover('--dismiss')
+  await node.ask('recover', '--resume', '--force')
+  expect(await node.status()).toContain('All is well')
 })
 
 test('a dry run shows the values that the operator is asked to trust', async () => {
@@ -496,7 +499,7 @@ test('a dry run shows the values that the operator is asked to trust', async () 
   expect(await node.recover('--dry-run')).toMatchObject(said(0, values))
 })
 
-test('a call that fails while its action is paused for a recovery is judged afterwards', async () => {
+test('a call that fails while the app has paused its action for a recovery is judged afterwards', async () => {
   let isPaused = false
   const pausable: typeof book = {
     ...book,
@@ -506,7 +509,11 @@ test('a call that fails while its action is paused for a recovery is judged afte
     },
   }
   const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: CLERK, bob: CLERK })
-  const node = await LoneNode.open({ tokenFile, actions: { 'book/*': pausable } })
+  const node = await LoneNode.open({
+    tokenFile,
+    actions: { 'book/*': pausable },
+    pauseActions: false,
+  })
   await node.state.set('stock/tickets', { left: 10 })
   const ada = tablet({ keep, token: tokenOf('ada') })
   await runAction(await ada.visit(node), 'book/*', book, { seat: 'a' })

@@ -7,6 +7,7 @@ test('a write evicts a download that was stored just after an eviction found not
   let download: 'running' | 'stored' | 'evicted' = 'running'
   const nothing = async () => false
   const user = {
+    evictSeals: nothing,
     ...{ evictIndexes: nothing, evictEntries: nothing, evictConflicts: nothing },
     async evictFiles() {
       download = download === 'running' ? 'stored' : 'evicted'

@@ -3,11 +3,12 @@ import { Quota } from '../../../src/client/offline/storage/quota.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { system } from '../../../src/client/system.ts'
 
-test("indexes are evicted before files and entries, and other users' before those of the signed-in one", async () => {
+test("seals and indexes are evicted before files and entries, and other users' before those of the signed-in one", async () => {
   const steps: string[] = []
   /** Makes a step that frees something once. */
   const once = (name: string) => async () => !steps.includes(name) && steps.push(name) > 0
   const userOf = (name: string) => ({
+    evictSeals: once('seals'),
     evictIndexes: once('indexes'),
     evictConflicts: once('conflicts'),
     evictFiles: once(`files of ${name}`),
@@ -29,6 +30,7 @@ test("indexes are evicted before files and entries, and other users' before thos
   }
   await expect(quota.run(() => Promise.reject(new Error('ENOSPC')))).rejects.toThrow('ENOSPC')
   expect(steps).toEqual([
+    'seals',
     'indexes',
     'files of bob',
     'files of ada',

@@ -136,7 +136,9 @@ test('a backup that replaces a store pauses the transactions of all its servers,
     await expect(count(server)).rejects.toMatchObject({ code: 'SKERRY_ACTIONS_PAUSED' })
 
   // Both servers refuse writes while the lease changes hands.
-  const resume = () => run(['recover', '--resume', '--url', restored.url])
-  await expect.poll(resume).toMatchObject({ code: 0 })
+  const resume = (...flags: string[]) =>
+    run(['recover', '--resume', ...flags, '--url', restored.url])
+  await expect.poll(async () => (await resume()).stderr).toContain('At least 1 lost call')
+  await expect.poll(() => resume('--force')).toMatchObject({ code: 0 })
   for (const server of [running, restored]) await expect.poll(() => count(server)).toHaveLength(1)
 })

@@ -1,7 +1,7 @@
 import { filesIn } from '../../../core/file.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
-import { MAX_POSITIONS, type NodePosition } from '../../../core/protocol/recovery.ts'
+import { MAX_POSITIONS, type NodePosition, SEAL_STAMP } from '../../../core/protocol/recovery.ts'
 import { serial } from '../../../core/serial.ts'
 import { timestampOf } from '../../entry.ts'
 import { clientError } from '../../error.ts'
@@ -13,12 +13,13 @@ import type { Replica } from '../replica/replica.ts'
 import { areCovered } from '../replica/table.ts'
 import { isUnread, type Version } from '../replica/version.ts'
 import type { Positions } from '../storage/positions.ts'
-import type { SetAsideRow } from '../storage/schema.ts'
+import type { SealRow, SetAsideRow } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { Timer } from '../timer.ts'
 import type { CopyStore } from './copy-store.ts'
 import { editedAmong } from './edits.ts'
 import { RecoveryRequests } from './requests.ts'
+import type { SealStore } from './seal-store.ts'
 
 /** The pause between two offers of the copies, and the pause while some are only in memory. */
 const OFFER_MS = 30 * 60_000
@@ -30,10 +31,16 @@ const EVICTED_MS = 2000
 /** Matches JSON with a number that parsing may have rounded. */
 const LONG_NUMBER = /(?:^|[:,[])-?(?:[\d.]{16}|[\d.]+e)/
 
+const ASIDE = 'aside '
+
 const versionOf = ({ stamp, path }: SetAsideRow) => `${stamp} ${path}`
 
 interface Parts {
-  readonly stored: { readonly storage: Storage; readonly copies: CopyStore }
+  readonly stored: {
+    readonly storage: Storage
+    readonly copies: CopyStore
+    readonly seals: SealStore
+  }
   readonly positions: Positions
   readonly replica: Replica
   readonly files: DeviceFiles
@@ -75,6 +82,16 @@ export class SetAside {
     const record = await storage.read(['record'], (tables) => storage.clientIn(tables))
     this.#device = record.firstClient ?? record.client
     await this.#read()
+    await this.#parts.stored.seals.prune(this.#host.platform.nowMs()).catch(this.#host.failed)
+  }
+
+  /** Stores the seals of calls that have just run, and a position that includes them. Their loss then shows. */
+  async keepCalls(seals: readonly SealRow[]): Promise<void> {
+    const { stored, positions, replica } = this.#parts
+    if (!positions.current) return
+    await stored.seals.add(seals)
+    positions.isUnsaved = true
+    await replica.trySave()
   }
 
   /** Asks about the saved positions while the node's clock is measured, which saves a round trip. */
@@ -174,6 +191,8 @@ export class SetAside {
       doubtful.push(...page.keep, ...page.unreadable)
       changed.push(...page.reread)
     }
+    for (const seal of hello.seals ? await stored.seals.all() : [])
+      doubtful.push(this.#sealAsCopy(seal, lost))
     // The permissions may have gone back too, which must not count as a revocation for the copies of an earlier loss.
     for (const row of earlier) if (row.wasReadable) doubtful.push({ ...row, wasReadable: false })
     // The node counts a conflict for each offer of a copy.
@@ -181,6 +200,7 @@ export class SetAside {
     for await (const page of requests.offer([...distinct.values()], {})) {
       kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)
+      await this.#discardSeals(page.reread)
     }
     const edited = editedAmong(confirmed, outbox.writes)
     await stored.copies.add(
@@ -264,6 +284,28 @@ export class SetAside {
     }
   }
 
+  #sealAsCopy({ key, path, seal }: SealRow, lost: readonly NodePosition[]): SetAsideRow {
+    return {
+      key: ASIDE + key,
+      path,
+      created: '0',
+      stamp: SEAL_STAMP,
+      lost: JSON.stringify(seal),
+      run: lost.at(-1)!.run,
+      device: this.#device,
+      isCached: false,
+      isUnverified: false,
+    }
+  }
+
+  /** Removes the seals that an operator has given up, so that the next loss does not bring them back. */
+  #discardSeals(rows: readonly SetAsideRow[]): Promise<void> {
+    const seals = rows.filter(({ stamp }) => stamp === SEAL_STAMP)
+    return this.#parts.stored.seals.remove(
+      seals.map(({ key }) => ({ key: key.slice(ASIDE.length) })),
+    )
+  }
+
   #offerLater(ticket = ''): void {
     const link = this.#link
     this.#inOrder(() => this.#offer(link, ticket)).catch((error: unknown) => {
@@ -287,6 +329,7 @@ export class SetAside {
       // The table gets these entries back first, in case the node loses them again.
       await this.#reread(link, [...page.release, ...page.reread])
       released.push(...page.release, ...page.reread)
+      await this.#discardSeals(page.reread)
     }
     if (released.length > 0) {
       await replica.trySave()

@@ -117,6 +117,7 @@ export class UserSession {
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
       rebase: (writes) => this.replica.rebase(writes),
       reread: (writes) => this.replica.reread(writes).catch(failed),
+      keepCalls: (seals) => this.setAside.keepCalls(seals).catch(failed),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
       moveReserved: () => this.moveReserved(),
       changedElsewhere: async () => {

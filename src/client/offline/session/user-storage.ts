@@ -4,6 +4,7 @@ import { type ByteStorages, FileStore, isDraft } from '../files/file-store.ts'
 import { OutboxStore, pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { queuedClaims } from '../outbox/references.ts'
 import { CopyStore } from '../recovery/copy-store.ts'
+import { SealStore } from '../recovery/seal-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import { type FileRow, type NamedLists, REPORT_KEY, type Tables } from '../storage/schema.ts'
@@ -42,6 +43,7 @@ export class UserStorage implements Evictable {
   readonly entries: SavedEntries
   readonly files: FileStore
   readonly copies: CopyStore
+  readonly seals: SealStore
   readonly roles: SavedRoles
   readonly lists: SavedLists
 
@@ -52,9 +54,14 @@ export class UserStorage implements Evictable {
     this.entries = new SavedEntries(storage)
     this.files = new FileStore(platform, storage, bytes)
     this.copies = new CopyStore(storage)
+    this.seals = new SealStore(storage)
     this.files.unsavedCopies = this.copies.unsaved
     this.lists = new SavedLists(storage)
     this.roles = new SavedRoles(storage)
+  }
+
+  evictSeals(): Promise<boolean> {
+    return this.seals.evict()
   }
 
   evictIndexes(): Promise<boolean> {

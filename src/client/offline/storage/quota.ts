@@ -15,6 +15,7 @@ const UNFIT: readonly Unfit[] = ['files', 'entries', 'keep']
 
 /** One user's stored data. Each method resolves to false if it has freed nothing. */
 export interface Evictable {
+  evictSeals(): Promise<boolean>
   evictIndexes(): Promise<boolean>
   /** Removes this share of the bytes of the files that a node has. */
   evictFiles(share: number): Promise<boolean>
@@ -117,6 +118,7 @@ export class Quota {
     await active?.loaded
     await active?.files.settled()
     const steps = [
+      ...this.#allUsers().map((user) => () => user.evictSeals()),
       ...this.#allUsers().map((user) => () => user.evictIndexes()),
       ...others.map((other) => () => other.evictFiles(1)),
       async () => active && evictOwnFiles(active, Math.min(1, 2 ** tries / 8)),

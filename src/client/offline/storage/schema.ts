@@ -172,6 +172,15 @@ export interface SetAsideRow {
   readonly wasReadable?: boolean
 }
 
+/** What a call has written, encrypted by its node. */
+export interface SealRow {
+  /** `seal PATH`. */
+  readonly key: string
+  readonly seal: string
+  readonly path: string
+  readonly atMs: number
+}
+
 /** A file on this device. */
 export interface FileRow {
   /** `file HASH`, or `draft ID` while its bytes are being written or removed. */
@@ -354,6 +363,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     overruled: new Rows<OverruledRow>(record, 'partly'),
     conflicts: new Rows<ConflictRow>(record, 'conflict'),
     setAside: new Rows<SetAsideRow>(record, 'lost'),
+    seals: new Rows<SealRow>(record, 'seal'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
     roles: new Rows<RolesRow>(record, 'roles'),
     keep: new Rows<KeepRow>(record, 'named'),
@@ -413,6 +423,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     ...(stepMs !== undefined && { stepMs }),
     ...(seen && { seen }),
     ...(write.base && { base: write.base }),
+    ...(write.sentAt && { sentAt: write.sentAt }),
     ...(write.startId && { startId: write.startId }),
     ...(client && { client }),
     ...(outbox && { outbox }),

@@ -1,16 +1,24 @@
 import { randomId } from '../../../core/env.ts'
 import {
+  type Copy,
   invalid,
   offerIn,
   reportIn,
   subscriptionIn,
 } from '../../../core/protocol/recovery-parser.ts'
-import { type NodePosition, offerNotice, positionNotice } from '../../../core/protocol/recovery.ts'
+import {
+  type CopyAnswer,
+  type NodePosition,
+  offerNotice,
+  positionNotice,
+} from '../../../core/protocol/recovery.ts'
 import type { DeliveryItem, DeliveryResult } from '../../../state/writes/client-write.ts'
 import type { Principal } from '../../access/access.ts'
-import { type Decision, Offer, type OfferParts } from './offer.ts'
+import { type Decision, Offer } from './offer.ts'
 import { PendingEdits } from './pending-edits.ts'
-import { type DeviceReports, mayReport } from './reports.ts'
+import { mayReport } from './reports.ts'
+import { SealOffer, type SealParts } from './seal-offer.ts'
+import { isSeal, sealCall } from './seals.ts'
 import { readSources } from './sources.ts'
 import { runIdOf } from './starts.ts'
 import type { UploadParts } from './uploads.ts'
@@ -18,8 +26,7 @@ import type { UploadParts } from './uploads.ts'
 /** The time for which a recovery waits for a device's next page. */
 const SILENCE_MS = 60_000
 
-export interface ChannelParts extends OfferParts, UploadParts {
-  readonly reports: DeviceReports
+export interface ChannelParts extends SealParts, UploadParts {
   readonly channels: Set<DeviceChannel>
   readonly failed: (error: unknown) => void
   /** Called when copies that devices have reported may no longer be needed. */
@@ -81,22 +88,28 @@ export class DeviceChannel {
   sendPosition(): void {
     const [{ starts }, id, sent] = [this.#parts, this.#subscription, this.#sent]
     if (id === undefined || sent === undefined) return
-    const { position } = starts
+    const position = { ...starts.position, decided: this.#parts.witnesses.decided }
     const isSameRun = position.run === sent.run && position.seq >= sent.seq
-    if (isSameRun && position.seq === sent.seq) return
+    if (isSameRun && position.seq === sent.seq && position.decided === sent.decided) return
     // A shared store can go back while its sockets stay open.
     if (!isSameRun && !starts.knows(sent)) return this.#socket.restart()
     this.#sent = position
-    this.#socket.send(id, positionNotice(position, isSameRun))
+    this.#socket.send(id, positionNotice(position, sent))
   }
 
-  /** Records the versions that a delivery has superseded. After a crash before that, the device repeats its writes. */
+  /**
+   * Seals the calls of a delivery, and records the versions that it has superseded. After a crash before that, the
+   * device repeats its writes.
+   */
   readonly onDelivered = async (
     items: readonly DeliveryItem[],
     results: readonly DeliveryResult[],
   ) => {
-    const { superseded, onSuperseded, failed } = this.#parts
+    const { superseded, onSuperseded, failed, keys, starts } = this.#parts
     try {
+      for (const write of items.flat())
+        if (write.decided && write.sentAt)
+          write.seal = sealCall(keys, write.decided, starts.position)
       const versions = await this.#edits.take(items, results)
       if (versions.length === 0) return
       await superseded.add(versions)
@@ -127,7 +140,7 @@ export class DeviceChannel {
   }
 
   async #subscribe({ id, data }: Request): Promise<string> {
-    const { store, starts, reports } = this.#parts
+    const { store, starts, reports, witnesses } = this.#parts
     const { device, positions } = subscriptionIn(data)
     this.#subscription = id
     this.device = this.#idOf(device)
@@ -139,6 +152,8 @@ export class DeviceChannel {
     }
     // The device may come from another server of the store, which was ahead of this one.
     if (!positions.every((position) => starts.knows(position))) await store.catchUp?.()
+    for (const { run, decided } of positions)
+      await witnesses.hear(decided, { isBelieved: () => this.#isBelievedUnsigned(run) })
     const hasCopies = reports.byDevice.has(this.device)
     if (hasCopies) this.prompt()
     // A device with copies must hear of each restore, or an outdated token file would count as a revocation.
@@ -160,11 +175,16 @@ export class DeviceChannel {
       return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')
     const isReported = report?.runs.includes(runIdOf(run)) === true
+    // Seals go first, since the device's own copies of their entries would need --trust.
+    const seals = new SealOffer(this.#parts, this.#socket.principal, isReported, decision)
+    const answered = new Map<Copy, CopyAnswer>()
+    for (const seal of copies.filter(isSeal)) answered.set(seal, await seals.answer(seal))
     const [isForeign, sources] = [await starts.isForeign(run), await readSources(store)]
     const offered = { run, isReported, isForeign, sources }
     const offer = new Offer(this.#parts, this.#socket.principal, offered, decision)
-    const answers = await offer.answer(copies)
-    if (!isBrief) this.#conflicts += offer.conflicts
+    const ofPlain = await offer.answer(copies.filter((copy) => !answered.has(copy)))
+    const answers = copies.map((copy) => answered.get(copy) ?? ofPlain.shift()!)
+    if (!isBrief) this.#conflicts += offer.conflicts + seals.conflicts
     if (!isBrief && isForeign)
       this.#foreign += answers.filter((each) => each === 'keep' || each === 'unreadable').length
     this.#revoked += offer.revoked
@@ -200,6 +220,19 @@ export class DeviceChannel {
     this.isComparing = !isStored && report.count > 0
     if (this.#asked?.ticket === version) this.#endAsking(true)
     return 'null'
+  }
+
+  /**
+   * A loss may have taken the key too. The word of those whom the operator has chosen then counts in a store that is
+   * paused anyway, or that may have begun empty in place of the device's.
+   */
+  async #isBelievedUnsigned(run: string): Promise<boolean> {
+    const { starts, keys, pause } = this.#parts
+    if (!this.#socket.principal.isInTokenFile || (await starts.isForeign(run))) return false
+    pause.refresh()
+    if (pause.cause === 'restore' || pause.cause === 'loss') return true
+    // A restored test copy shares starts with this store.
+    return keys.isNewStore && !starts.forkOf(run).isRelated
   }
 
   get #mayReport(): boolean {

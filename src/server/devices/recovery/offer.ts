@@ -51,6 +51,8 @@ export interface OfferedRun {
   readonly run: string
   readonly isReported: boolean
   readonly isForeign: boolean
+  /** True if the copies come from a seal. They are the node's own versions, which no filter has to see again. */
+  readonly isSealed?: boolean
   readonly sources: Sources
 }
 
@@ -138,9 +140,11 @@ export class Offer {
     const isPermitted = data
       ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
       : user.may('read', path) || mayConditionally(user, 'read', path)
-    if (!isPermitted || !state.isOpen(path, 'read')) return this.#answerUnreadable(copy)
-    const isShown = (await state.read(path, allowedScopes(user, path))) !== undefined
-    const isFiltered = state.parts.rules.reader(path) !== undefined
+    const { isSealed } = this.#offered
+    if (!isSealed && (!isPermitted || !state.isOpen(path, 'read')))
+      return this.#answerUnreadable(copy)
+    const isShown = isSealed || (await state.read(path, allowedScopes(user, path))) !== undefined
+    const isFiltered = !isSealed && state.parts.rules.reader(path) !== undefined
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
     if (mayBeHidden && data === null) return 'release'
     if (mayBeHidden && !decision) return { copy }
@@ -179,7 +183,7 @@ export class Offer {
    */
   async #try({ path, data, isRaw }: Copy): Promise<string | undefined> {
     const [{ state }, decision] = [this.#parts, this.#decision]
-    if (!decision || decision.drop || !data) return undefined
+    if (!decision || decision.drop || !data || this.#offered.isSealed) return undefined
     const mayConflict = !isRaw && state.parts.rules.filtersWrites(path)
     if (!mayConflict && !decision.dryRun && !decision.dismiss) return undefined
     let filtered: string | undefined
@@ -258,6 +262,7 @@ export class Offer {
     const seq = Math.max(...due.map(({ copy }) => copy.position.seq))
     await addSource(store, this.#fork.from, { run: this.#offered.run, seq })
     const isRedated = form === 'redated'
+    const { isSealed = false } = this.#offered
     due.sort((a, b) => compare(timestampFor(a), timestampFor(b)))
     const writes = due.map((needed): ClientWrite => {
       const { path, data, created, stamp, isRaw } = needed.copy
@@ -270,7 +275,7 @@ export class Offer {
             : over! + 1n
           : timestampFor(needed),
         by: writerIn({ principal: this.#writer }),
-        recovered: { created: isRedated ? stamp : created, over, isRaw },
+        recovered: { created: isRedated ? stamp : created, over, isRaw, isSealed },
       }
     })
     const source = { form, from: this.#fork.from, into: starts.current.id }

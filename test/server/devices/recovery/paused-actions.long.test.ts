@@ -17,8 +17,8 @@ test('a restored node gives no seat out twice: the call waits until the lost boo
   expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
 
   await ada.visit(node)
-  expect(await resume(node)).toMatchObject(refused(/Devices have set 1 copy aside/))
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /1 added[^]*recover --resume/))
+  expect(await resume(node)).toMatchObject(refused(/Devices have set 2 copies aside/))
+  expect(await node.recover()).toMatchObject(said(0, /2 added[^]*recover --resume/))
   expect(await resume(node)).toMatchObject(said(0, /run again/))
 
   const { sync } = await bob.visit(node)
@@ -33,7 +33,7 @@ test('a device whose own call waits still returns its lost entries', async () =>
   await runAction(await ada.start(), 'book/*', book, { seat: 'b' })
   const { sync } = await ada.start(node)
   await expect.poll(() => sync.state.lastError).toMatchObject(PAUSED)
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /^added\tseats\/a/))
+  expect(await node.recover()).toMatchObject(said(0, /^added\tseats\/a/m))
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
   await ada.visit(node)
   expect(await node.state.keys('seats/*')).toEqual(['seats/a', 'seats/b'])

@@ -44,7 +44,7 @@ test('a resume waits for the known devices, and for the recovery of their copies
   await bob.start(node)
   expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: .*ada/))
   await ada.visit(node)
-  expect(await resume(node)).toMatchObject(refused(/Devices have set 1 copy aside/))
+  expect(await resume(node)).toMatchObject(refused(/Devices have set 2 copies aside/))
   await expect(call(node)).rejects.toMatchObject(PAUSED)
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
   await call(node, 'b')
@@ -82,12 +82,13 @@ test('a resume waits for a device whose report the node has failed to store', as
   await restore()
   await bob.visit(node)
   const saving = vi.spyOn(node.server.store, 'saveNotes').mockRejectedValue(new Error('disk full'))
-  expect((await ada.visit(node)).sync.state.setAside).toBe(1)
+  // The seat, and the seal of its call.
+  expect((await ada.visit(node)).sync.state.setAside).toBe(2)
   expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
 
   saving.mockRestore()
   await ada.visit(node)
-  await expect.poll(() => resume(node)).toMatchObject(refused(/paused. Devices .* aside. Recover/))
+  await expect.poll(() => resume(node)).toMatchObject(refused(/paused. Devices .* aside. At least/))
 })
 
 test('the device of an anonymous visitor does not hold up a resume', async () => {
@@ -99,7 +100,7 @@ test('the device of an anonymous visitor does not hold up a resume', async () =>
   const reporting = tablet({ keep })
   const comparing = tablet({ keep })
   const restore = await node.backup()
-  await call(node)
+  await node.state.set('seats/a', { by: 'hand' })
   for (const device of [reporting, comparing]) await device.visit(node)
   await restore()
   expect((await reporting.visit(node)).sync.state.setAside).toBe(1)

@@ -1,0 +1,96 @@
+import type { Copy } from '../../../core/protocol/recovery-parser.ts'
+import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
+import type { ActionPause } from '../../../state/action-pause.ts'
+import { EVERYONE, type Principal } from '../../access/access.ts'
+import type { StoreKeys } from './keys.ts'
+import { type Decision, Offer, type OfferParts } from './offer.ts'
+import { type DeviceReports, mayReport } from './reports.ts'
+import { type OpenedSeal, openSeal } from './seals.ts'
+import { readSources } from './sources.ts'
+import { runIdOf } from './starts.ts'
+import type { Witnesses } from './witnesses.ts'
+
+const UNOPENED =
+  'this node lacks the key of the call’s sealed result, so its effects can return only as copies, by --trust'
+
+export interface SealParts extends OfferParts {
+  readonly keys: StoreKeys
+  readonly pause: ActionPause
+  readonly witnesses: Witnesses
+  readonly reports: DeviceReports
+}
+
+/**
+ * Answers the seals in one page of a device's copies, and writes their entries if an operator has asked for that. At
+ * `reread` the device discards a seal for good, while at `release` it keeps it for another loss.
+ */
+export class SealOffer {
+  /** The number of seals that are kept because of a conflict. */
+  conflicts = 0
+  readonly #parts: SealParts
+  readonly #user: Principal
+  readonly #isReported: boolean
+  readonly #decision: Decision | undefined
+
+  constructor(parts: SealParts, user: Principal, isReported: boolean, decision?: Decision) {
+    this.#parts = parts
+    this.#user = user
+    this.#isReported = isReported
+    this.#decision = decision
+  }
+
+  async answer(seal: Copy): Promise<CopyAnswer> {
+    const { keys, pause, witnesses, reports } = this.#parts
+    const opened = openSeal(keys, seal)
+    if (opened === undefined) return this.#answerUnopened(seal)
+    const decision = opened.trail[0]!
+    await witnesses.accept(opened.trail)
+    if (pause.losses.has(decision)) return 'release'
+    if ((await reports.droppedRuns()).includes(runIdOf(opened.position.run))) return 'reread'
+    const answer = await this.#offerEntries(seal.path, opened)
+    if (answer === 'release') await pause.losses.markReturned(decision)
+    return answer
+  }
+
+  /** The node has written these entries itself, so they need no permission of the device's user. */
+  async #offerEntries(call: string, { position, copies }: OpenedSeal): Promise<CopyAnswer> {
+    const asked = this.#decision
+    let isDropped = false
+    const decision: Decision | undefined = asked && {
+      ...asked,
+      trustedBy: EVERYONE,
+      list: (change, copy) => {
+        isDropped ||= change.outcome === 'dropped'
+        const why = [`of the call ${call}`, change.why ?? []].flat().join(': ')
+        asked.list({ ...change, why }, copy)
+      },
+    }
+    const offer = new Offer(
+      this.#parts,
+      EVERYONE,
+      {
+        run: position.run,
+        isReported: this.#isReported,
+        isForeign: false,
+        isSealed: true,
+        sources: await readSources(this.#parts.store),
+      },
+      decision,
+    )
+    const answers = await offer.answer(copies)
+    if (offer.conflicts > 0) this.conflicts++
+    if (answers.includes('keep')) return 'keep'
+    return isDropped ? 'reread' : 'release'
+  }
+
+  #answerUnopened(seal: Copy): CopyAnswer {
+    // No operator hears of an anonymous visitor's copies.
+    if (!mayReport(this.#user)) return 'reread'
+    const asked = this.#decision
+    if (asked === undefined) return 'keep'
+    const isShown = asked.dryRun || this.#parts.listed.get(seal)?.isShown
+    const isDropped = asked.drop || (asked.dismiss && isShown)
+    asked.list({ outcome: isDropped ? 'dropped' : 'skipped', path: seal.path, why: UNOPENED }, seal)
+    return isDropped && !asked.dryRun ? 'reread' : 'keep'
+  }
+}
