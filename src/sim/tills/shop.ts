@@ -8,7 +8,7 @@ import type { Question } from '../../core/hash-tree.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import { splitFields } from '../../core/json.ts'
 import { covers } from '../../core/path.ts'
-import { CLOCK_NOTICE, greetingJson } from '../../core/protocol/greeting.ts'
+import { CLOCK_NOTICE, greetingJson, type Hello } from '../../core/protocol/greeting.ts'
 import { separated } from '../../core/protocol/joined.ts'
 import { ENDED_ANSWER, errorAnswer, resultAnswer } from '../../core/protocol/requests.ts'
 import { optionsIn } from '../../core/query/parse.ts'
@@ -20,6 +20,8 @@ import type { Kept } from '../../state/state.ts'
 import {
   type ClientWrite,
   deliverAllowed,
+  type DeliveryItem,
+  type DeliveryResult,
   readDelivery,
   resultsJson,
 } from '../../state/writes/client-write.ts'
@@ -32,6 +34,16 @@ import { readableBy, SUPERVISOR, tokenOf, userOf } from './users.ts'
 interface Conditional {
   readonly glob: string
   rightsOf(user: string, verb: DataVerb): ConditionalPermission[]
+}
+
+/** One socket's part in a recovery from devices. That is code of the server, which only a test may import. */
+export interface SocketRecovery {
+  readonly greeting: Partial<Hello>
+  /** Serves a request that concerns the device itself. Returns undefined for any other. */
+  serve(text: string): Promise<string> | undefined
+  deliver(items: DeliveryItem[], run: () => Promise<DeliveryResult[]>): Promise<DeliveryResult[]>
+  sendPosition(): void
+  close(): void
 }
 
 export type ShopNode = Pick<Node, 'name' | 'serving' | 'store' | 'state'>
@@ -76,6 +88,11 @@ export class Shop<N extends ShopNode = Node> {
     return undefined
   }
 
+  /** The recovery of a new socket. Without one, the node tells its devices no position. */
+  openRecovery(_user: string, _peer: Peer): SocketRecovery | undefined {
+    return undefined
+  }
+
   /** Accepts a socket, unless its token is unknown. */
   accept(token: string | undefined, { send, end }: Peer, world: World) {
     const user = userOf(token)
@@ -101,7 +118,7 @@ export class Shop<N extends ShopNode = Node> {
   }
 }
 
-interface Peer {
+export interface Peer {
   readonly send: (text: string) => void
   readonly end: () => void
 }
@@ -114,12 +131,18 @@ export class ShopSession {
   readonly #user: string
   readonly #peer: Peer
   readonly #connection: Connection | undefined
+  readonly #recovery: SocketRecovery | undefined
   readonly #subscriptions = new Map<number, Subscription>()
 
   constructor(shop: Shop<ShopNode>, user: string, peer: Peer, world: World) {
     this.#shop = shop
     this.#user = user
-    this.#peer = peer
+    this.#recovery = shop.openRecovery(user, peer)
+    const send = (text: string): void => {
+      this.#recovery?.sendPosition()
+      peer.send(text)
+    }
+    this.#peer = { ...peer, send }
     this.#connection = shop.connectionOf(user)
     shop.sessions.add(this)
     const { store } = shop.node
@@ -146,6 +169,7 @@ export class ShopSession {
       principal: user,
       rights: { read, write: ['**'], delete: ['**'], monitor: [], admin: [] },
       conditional,
+      ...this.#recovery?.greeting,
     }
     peer.send(`0\n${greetingJson(hello, store.time())}`)
   }
@@ -159,6 +183,7 @@ export class ShopSession {
   close(): void {
     if (!this.#shop.sessions.delete(this)) return
     for (const subscription of this.#subscriptions.values()) subscription.close()
+    this.#recovery?.close()
     this.#peer.end()
   }
 
@@ -178,6 +203,8 @@ export class ShopSession {
   }
 
   async #perform(request: Request, text: string): Promise<string> {
+    const served = this.#recovery?.serve(text)
+    if (served) return served
     const { op, path: target = '', data } = request
     const path = patternOf(target)
     const { store } = this.#shop.node
@@ -239,9 +266,10 @@ export class ShopSession {
         : skerryError('FORBIDDEN', name, 'write', 'that path'),
     )
     const conflicts = new Map<ClientWrite, string>()
-    const results = await deliverAllowed(items, refusals, (allowed) =>
-      shop.node.state!.deliver(client!, allowed, this.#connection, conflicts),
-    )
+    const results = await deliverAllowed(items, refusals, (allowed) => {
+      const run = () => shop.node.state!.deliver(client!, allowed, this.#connection, conflicts)
+      return this.#recovery?.deliver(allowed, run) ?? run()
+    })
     return resultsJson(results, items, conflicts)
   }
 }

@@ -1,0 +1,108 @@
+import type { Connection } from '../../../src/core/commitment.ts'
+import type { Env } from '../../../src/core/env.ts'
+import { covers } from '../../../src/core/path.ts'
+import { meaningsOf } from '../../../src/core/protocol/ping-parser.ts'
+import { parseRequest } from '../../../src/core/protocol/requests-parser.ts'
+import type { Principal } from '../../../src/server/access/access.ts'
+import { Devices } from '../../../src/server/devices/devices.ts'
+import { type Peer, Shop, type SocketRecovery } from '../../../src/sim/tills/shop.ts'
+import { SUPERVISOR } from '../../../src/sim/tills/users.ts'
+import type { World } from '../../../src/sim/world.ts'
+import type { State } from '../../../src/state/state.ts'
+
+/** The one user who has an account. The others are in the token file. */
+export const ACCOUNT = SUPERVISOR
+
+/** A lone node with the server's own code for devices. Its users may sell and see seats, but read no bills. */
+export class BoxOffice extends Shop {
+  /** Called when the node has checked the positions of a user's device. */
+  onChecked: (user: string) => void = () => undefined
+  /** Alters each socket, so that a test can inject a defect. */
+  alter = (recovery: SocketRecovery) => recovery
+  #opened: { readonly state: State; readonly devices: Devices } | undefined
+
+  /** Undefined until the node's present process listens. */
+  get devices(): Devices | undefined {
+    return this.#opened?.state === this.node.state ? this.#opened?.devices : undefined
+  }
+
+  /** Does what a server does before it listens. */
+  async listen(world: World, env: Env): Promise<void> {
+    const { store } = this.node
+    const state = this.node.state!
+    const warn = (fields: object, message: string) =>
+      world.note(`${message}: ${String((fields as { err?: unknown }).err)}`)
+    const devices = new Devices({
+      state,
+      store,
+      env,
+      logger: { info: warn, warn, error: warn },
+      isAlone: () => true,
+      hasFiles: async () => true,
+    })
+    await devices.recovery.refresh()
+    this.#opened = { state, devices }
+  }
+
+  override readableBy(user: string): string[] {
+    return [...super.readableBy(user), 'seats/*']
+  }
+
+  override mayWrite(_user: string, path: string): boolean {
+    return path.startsWith('sell/')
+  }
+
+  override connectionOf(user: string): Connection {
+    return { caller: user, ended: new Set() }
+  }
+
+  override accept(token: string | undefined, peer: Peer, world: World) {
+    return this.devices && super.accept(token, peer, world)
+  }
+
+  override openRecovery(user: string, { send, end }: Peer): SocketRecovery {
+    const devices = this.devices!
+    const { position } = devices.recovery
+    const session = devices.opened({
+      principal: this.#makePrincipal(user),
+      position,
+      send: (id, text) => send(`${id}\n${text}`),
+      restart: end,
+    })
+    return this.alter({
+      greeting: { alone: true, recovers: true, position, seals: true, stops: true },
+      serve: (text) => {
+        const request = parseRequest(text)
+        for (const ping of request.op === 'ping' ? meaningsOf(request) : [])
+          if (ping.kind === 'device') session.identify(ping.report)
+        if (request.op !== 'recover') return undefined
+        return session.recover(request)?.then((answer) => {
+          if (request.path === 'position') this.onChecked(user)
+          return answer
+        })
+      },
+      async deliver(items, run) {
+        const { protect, onDelivered } = session.deliveryHooks
+        protect?.(items.flat())
+        const results = await run()
+        await onDelivered?.(items, results)
+        return results
+      },
+      sendPosition: () => session.sendPosition(),
+      close: () => session.close(),
+    })
+  }
+
+  #makePrincipal(name: string): Principal {
+    return {
+      name,
+      authenticated: true,
+      anonymous: false,
+      isInTokenFile: name !== ACCOUNT,
+      may: (verb, pattern) =>
+        verb === 'read'
+          ? this.readableBy(name).some((glob) => covers(glob, pattern))
+          : verb === 'write' && this.mayWrite(name, pattern),
+    }
+  }
+}
