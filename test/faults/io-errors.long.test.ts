@@ -80,7 +80,7 @@ test('another program neither sees a commit before its sync nor commits behind i
   const answer = ask('desk', { method: 'POST', body: JSON.stringify(distinctText(1).repeat(100)) })
   await expect.poll(() => existsSync(join(faults, 'hanging'))).toBe(true)
   report.begin()
-  expect(() => tool.run('CREATE TABLE data.ticks (n)')).toThrow('database is locked')
+  expect(() => tool.run('CREATE TABLE ticks (n)')).toThrow('database is locked')
   await writeFile(join(faults, 'sync'), '')
   await rm(join(faults, 'hang'))
   expect(await answer).toMatchObject({ code: 'SKERRY_WRITE_UNSETTLED' })

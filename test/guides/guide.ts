@@ -137,7 +137,8 @@ export class Shell {
   async run(command: string): Promise<string> {
     const number = ++this.#commands
     const [output, done] = [`out-${number}`, `done-${number}`].map((name) => join(this.#dir, name))
-    this.#bash.stdin.write(`{\n${command}} > ${output} 2>&1\ntouch ${done}\n`)
+    // Node would make the shell's own input non-blocking, and the shell would take that for its end.
+    this.#bash.stdin.write(`{\n${command}} < /dev/null > ${output} 2>&1\ntouch ${done}\n`)
     // A node may log before it listens.
     const ready = command.includes(' serve ') ? / serves |"listening"/ : /./
     const isReady = () =>

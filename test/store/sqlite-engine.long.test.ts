@@ -93,7 +93,7 @@ test.each([0, 299])(
   async (at) => {
     const { dir, engine } = await scene()
     const outside = connect(join(dir, 'data.sqlite'))
-    outside.database.exec(`CREATE TRIGGER data.refusing BEFORE INSERT ON versions
+    outside.database.exec(`CREATE TRIGGER refusing BEFORE INSERT ON versions
     WHEN new.path = 'a/${at}' BEGIN SELECT RAISE(ABORT, 'refused'); END`)
     outside.close()
     const [troubles, shown] = [vi.fn(), vi.fn()]
