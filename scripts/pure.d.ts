@@ -3,6 +3,7 @@ declare class AbortSignal {
   static abort(): AbortSignal
   readonly aborted: boolean
   readonly reason: unknown
+  throwIfAborted(): void
   addEventListener(type: 'abort', listener: () => void, options?: { once?: boolean }): void
   removeEventListener(type: 'abort', listener: () => void): void
 }
@@ -14,6 +15,9 @@ declare class AbortController {
 // The same holds for encoding text.
 declare class TextEncoder {
   encode(text: string): Uint8Array
+}
+declare class TextDecoder {
+  decode(bytes: Uint8Array): string
 }
 
 declare function atob(text: string): string

@@ -10,8 +10,9 @@ import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/er
 import { machineEnv } from '../server/machine/env.ts'
 import { prepareRecovery } from '../server/devices/recovery/after-restore.ts'
 import { FolderVolume } from '../store/folder-volume.ts'
-import { FILES } from '../store/volume.ts'
-import { stepsOf } from '../store/items.ts'
+import { FILES, restoreFilePieces } from '../store/volume.ts'
+import { unpackIdentity } from '../store/epochs/identity.ts'
+import { IDENTITY_KEY } from '../store/layout.ts'
 import { LocalStore } from '../store/local.ts'
 import { RECORD } from '../store/records.ts'
 import { openForCopy } from '../store/sqlite.ts'
@@ -33,7 +34,8 @@ import {
   readFromBackup,
   type UserFiles,
 } from '../server/backup/users.ts'
-import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
+import { type Copy, STORE, writeItems } from '../store/backup/copy.ts'
+import { assertVacant, directoryOf } from '../store/backup/directory.ts'
 
 interface RestoreOptions {
   /** The file with the secret key of an encrypted backup. */
@@ -65,12 +67,82 @@ export async function restoreBackup(
   const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
   const users =
     tokenFile === undefined ? undefined : await usersFor(tokenFile, dir, manifest, decrypt)
-  const found = await buildDataDirectory(
-    data,
-    (building) => restoreRecords(piecesIn(file, decrypt), manifest, building, progress),
-    (commit) => (users ? createUserFiles(tokenFile!, users, commit) : commit()),
+  const fill = async (copy: Copy): Promise<Filled> => {
+    const records = await copyPieces(piecesIn(file, decrypt), copy, progress)
+    const identity = (await copy.open(STORE)).get(IDENTITY_KEY)
+    const nodeId = identity && unpackIdentity(identity).nodeId
+    if (manifest.format === 3 && (records !== manifest.records || nodeId !== manifest.node))
+      throw skerryError('BACKUP_INVALID', `its records don't match ${MANIFEST_FILE}`)
+    return {
+      takenMs: Date.parse(manifest.taken),
+      isWhole: gapsIn(manifest).records === 0 && manifest.loss === undefined,
+      hasEarlierData: manifest.beforeEmptyStart !== undefined,
+      users,
+    }
+  }
+  const { hasAccounts } = await restoreInto(data, tokenFile, fill)
+  return { manifest, hasAccounts }
+}
+
+/** Describes the backup from which a restore has filled its databases. */
+export interface Filled {
+  readonly takenMs: number
+  /** False if it lacks damaged records. */
+  readonly isWhole: boolean
+  /** True if its node had started empty beside backups of other data. */
+  readonly hasEarlierData?: boolean
+  readonly users: UserFiles | undefined
+}
+
+/**
+ * Builds the data directory of a restored node, and prepares it for its recovery from devices and peers.
+ * @param data must be empty or missing; it is left so after an error
+ * @param tokenFile is created from the users that `fill` returns
+ * @throws SKERRY_DIR_NOT_EMPTY, SKERRY_FILE_FAILED, SKERRY_OPTION_INVALID, or a Skerry error of `fill`
+ */
+export async function restoreInto<T extends Filled>(
+  data: string,
+  tokenFile: string | undefined,
+  fill: (copy: Copy) => Promise<T>,
+): Promise<T & { node: string; hasAccounts: boolean }> {
+  let users: UserFiles | undefined
+  const build = async (building: string) => {
+    const engines = new Map<string, StoreEngine>()
+    const open = async (part: string) => {
+      if (!engines.has(part)) engines.set(part, await openForCopy(directoryOf(building, part)))
+      return engines.get(part)!
+    }
+    try {
+      // The store stays open until the end: its lock tells another restore that this one is running.
+      await open(STORE)
+      const filled = await fill({ open, volume: new FolderVolume(building) })
+      users = filled.users
+      if (tokenFile !== undefined && users === undefined) throw refuseNoUsers(tokenFile)
+      return { ...filled, ...(await prepareNode(engines, filled)) }
+    } finally {
+      for (const engine of engines.values()) await engine.close()
+    }
+  }
+  return buildDataDirectory(data, build, (commit) =>
+    tokenFile === undefined ? commit() : createUserFiles(tokenFile, users!, commit),
   )
-  return { manifest, ...found }
+}
+
+async function prepareNode(engines: ReadonlyMap<string, StoreEngine>, filled: Filled) {
+  const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
+  if (store.beganEmpty && !filled.hasEarlierData)
+    await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
+  await prepareRecovery(store, engines.get(STORE)!, machineEnv, filled)
+  const hasAccounts = (await store.notes(`${RECORD.accounts}user/`)).length > 0
+  for (const plugin of plugins) await plugin.restored?.(engines)
+  await store.close()
+  return { node: store.nodeId, hasAccounts }
+}
+
+function refuseNoUsers(tokenFile: string): Error {
+  const why =
+    'this backup has no users, so nothing was restored. Name a scheduled backup that has tokens.json, or leave out --token-file'
+  return skerryError('OPTION_INVALID', '--token-file', tokenFile, why)
 }
 
 /** Says where the data from before an empty start is. */
@@ -88,11 +160,7 @@ function usersFor(
   { users, format }: AnyManifest,
   decrypt: ByteTransform | undefined,
 ): Promise<UserFiles> {
-  if (users === undefined) {
-    const why =
-      'this backup has no users, so nothing was restored. Name a scheduled backup that has tokens.json, or leave out --token-file'
-    throw skerryError('OPTION_INVALID', '--token-file', tokenFile, why)
-  }
+  if (users === undefined) throw refuseNoUsers(tokenFile)
   assertNoUserFiles(tokenFile)
   return readFromBackup(dir, users, format === 3 ? (decrypt ?? 'by hand') : undefined)
 }
@@ -118,45 +186,18 @@ async function recordsFileOf(
   return { file: join(dir, name), decrypt }
 }
 
-async function restoreRecords(
+/** Resolves to the number of records. */
+async function copyPieces(
   pieces: AsyncIterable<BackupPiece>,
-  manifest: AnyManifest,
-  building: string,
+  copy: Copy,
   progress: BackupProgress,
-): Promise<{ hasAccounts: boolean }> {
-  const engines = new Map<string, StoreEngine>()
+): Promise<number> {
   let records = 0
-  try {
-    // The store stays open until the end: its lock tells another restore that this one is running.
-    engines.set(STORE, await openForCopy(building))
-    for await (const [part, items] of pieces) {
-      if (part === FILES) {
-        await new FolderVolume(building).restore(items)
-        progress((records += items.length))
-        continue
-      }
-      const engine = engines.get(part) ?? (await openForCopy(directoryOf(building, part)))
-      engines.set(part, engine)
-      const isStore = STORES.includes(part)
-      await engine.write(isStore ? stepsOf(items) : items.map(([key, value]) => ({ key, value })))
-      records += items.length
-      progress(records)
-    }
-    const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
-    if (store.beganEmpty && !manifest.beforeEmptyStart)
-      await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
-    const isWhole = gapsIn(manifest).records === 0 && manifest.loss === undefined
-    const takenMs = Date.parse(manifest.taken)
-    await prepareRecovery(store, engines.get(STORE)!, machineEnv, { takenMs, isWhole })
-    const hasAccounts = (await store.notes(`${RECORD.accounts}user/`)).length > 0
-    for (const plugin of plugins) await plugin.restored?.(engines)
-    await store.close()
-    if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))
-      throw skerryError('BACKUP_INVALID', `its records don't match ${MANIFEST_FILE}`)
-    return { hasAccounts }
-  } finally {
-    for (const engine of engines.values()) await engine.close()
+  for await (const [part, items] of pieces) {
+    await (part === FILES ? restoreFilePieces(copy.volume, items) : writeItems(copy, part, items))
+    progress((records += items.length))
   }
+  return records
 }
 
 async function* piecesIn(

@@ -40,8 +40,12 @@ const TASKS: Record<string, readonly CommandFile[]> = {
       load: async () => (await import('./transfer/import.ts')).addImport,
     },
     {
-      names: ['backup', 'restore'],
+      names: ['backup'],
       load: async () => (await import('./admin/backup.ts')).addBackup,
+    },
+    {
+      names: ['restore'],
+      load: async () => (await import('./admin/restore.ts')).addRestore,
     },
     { names: ['revert'], load: async () => (await import('./data/revert.ts')).addRevert },
     { names: ['recover'], load: async () => (await import('./admin/recover.ts')).addRecover },

@@ -8,6 +8,7 @@ import type { MigrationReport } from '../core/fleet/report.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
+import type { Changes } from '../store/backup/changes.ts'
 import type { PartDamage } from '../store/disk-health.ts'
 import type { StoreEngine } from '../store/store-engine.ts'
 import type { Store } from '../store/store.ts'
@@ -18,6 +19,7 @@ import type { Principal, TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Devices } from './devices/devices.ts'
 import type { NodeStatus } from './health/health.ts'
+import type { TimeBudget } from './http/budget.ts'
 import type { Links } from './links/links.ts'
 import type { JoinRoom } from './sockets/room-channel.ts'
 import type { SocketOperation } from './sockets/live.ts'
@@ -91,6 +93,8 @@ export interface BuiltInFeature extends Feature {
    * limit, so the feature must have its own.
    */
   finish?(): Promise<void>
+  /** Runs at a shutdown once all databases are closed. The node waits for it, so it must keep to the budget. */
+  afterClose?(budget: TimeBudget): Promise<void>
   /** Wraps the result of each call of `close`, so that `finish` can skip work that awaits it. */
   awaitShutdown?(shutdown: Promise<void>): Promise<void>
   /** Runs after each HTTP response, with the time since the headers of its request. */
@@ -179,6 +183,8 @@ export interface NodeContext {
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
   readonly metrics: Registry
+  /** Set if the node has a continuous backup. It must observe each database that a backup has. */
+  readonly changes?: Changes | undefined
   /** False for `skerry serve`, where no program adds routes of its own. */
   readonly isEmbedded: boolean
 }

@@ -400,6 +400,7 @@ export class Server {
     await whole.within(CLOSE_MS, closed)
     this.#accessControl.close()
     await whole.within(STOP_WITH_STORE_MS, this.store.close())
+    for (const feature of this.#builtIn) await feature.afterClose?.(whole)
     await this.#closeHooks.run('stopped', whole, this.#logger)
   }
 

@@ -6,7 +6,6 @@ import { skerryError, skerryErrorFrom } from '../core/errors.ts'
 import { FILE_HASH, MAX_PIECE_BYTES } from '../core/file.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../core/mode.ts'
 import { syncPath } from '../runtime/fsync.ts'
-import type { EngineItem } from './engine.ts'
 import { FILES, type Volume } from './volume.ts'
 
 /** Sync a growing file this often. One large flush would delay the fsync of every commit. */
@@ -110,17 +109,6 @@ export class FolderVolume implements Volume {
     const { blocks, bavail, bsize } = await statfs(this.#data)
     if (blocks === 0) return Infinity
     return bavail * bsize - Math.min(RESERVE.maxBytes, RESERVE.share * blocks * bsize)
-  }
-
-  /** Writes the next records of a backup's files. */
-  async restore(items: readonly EngineItem[]): Promise<void> {
-    for (const [key, bytes] of items) {
-      const [file = '', at, size] = key.split(' ')
-      if (!FILE_HASH.test(file))
-        throw skerryError('BACKUP_INVALID', 'a file has no hash as its name')
-      await this.append(`${file}.part`, Number(at), bytes)
-      if (Number(at) + bytes.length === Number(size)) await this.finish(`${file}.part`, file)
-    }
   }
 }
 

@@ -91,6 +91,8 @@ const BACKED_UP = {
   lastBackup: 'last backup',
   /** The folder in which the schedule has stored backups, with the store's epoch. */
   backupFolder: 'backup folder',
+  /** The runs of a continuous backup from which the store stems, and the key of its files' names there. */
+  backupLineage: 'backup lineage',
   /** Each device's report of the entries that it has set aside, since this node has lost them. */
   deviceCopies: 'set aside/',
   /** The lost runs whose entries devices are to discard. */

@@ -14,7 +14,7 @@ import { makePrivateDirectory } from './sqlite/files.ts'
 import { releaseReserve } from './sqlite/reserve.ts'
 import { DATABASE_FORMAT } from './sqlite/schema.ts'
 import { Session } from './sqlite/session.ts'
-import type { StoreEngine } from './store-engine.ts'
+import type { CommitObserver, StoreEngine } from './store-engine.ts'
 import { lockDirectory } from './sqlite/lock.ts'
 
 export interface EngineOptions {
@@ -26,6 +26,7 @@ export interface EngineOptions {
   readonly converting?: ConversionListener
   /** Called if the database is of an older format, which its first write raises. */
   readonly upgrading?: (from: number, to: number) => void
+  readonly observer?: CommitObserver | undefined
 }
 
 /**
@@ -38,7 +39,7 @@ export interface EngineOptions {
  */
 export async function openEngine(
   dir: string,
-  { reserve = false, isDisposable = false, converting, upgrading }: EngineOptions = {},
+  { reserve = false, isDisposable = false, converting, upgrading, observer }: EngineOptions = {},
 ): Promise<StoreEngine> {
   let unlock: (() => void) | undefined
   try {
@@ -56,6 +57,7 @@ export async function openEngine(
     if (session.format < DATABASE_FORMAT) upgrading?.(session.format, DATABASE_FORMAT)
     if (isDisposable) await session.writer.call('exec', 'PRAGMA synchronous = NORMAL')
     const engine = new SqliteEngine(dir, session, unlock)
+    if (observer) engine.observe(observer)
     if (reserve) await engine.keepReserve()
     return engine
   } catch (error) {

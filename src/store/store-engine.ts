@@ -51,6 +51,14 @@ export type Walk = Order &
     readonly damaged?: DamageListener | undefined
   }
 
+/** Hears all that changes a database from its opening on. */
+export interface CommitObserver {
+  /** @param position differs for each commit of the database, whichever release has made it */
+  committed(steps: readonly StoreStep[], position: string): void
+  /** The disk has lost acknowledged writes. */
+  lost(): void
+}
+
 /** Receives other servers' changes to a shared engine. No local group commit runs meanwhile. */
 export interface Follower {
   /** Applies another server's commit. `write` stores it, and calls `shown` when readers begin to see it. */

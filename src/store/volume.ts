@@ -1,3 +1,5 @@
+import { skerryError } from '../core/errors.ts'
+import { FILE_HASH } from '../core/file.ts'
 import type { EngineItem } from './engine.ts'
 import { backupBytes } from './disk/backup.ts'
 import type { Crc32 } from './disk/checksum.ts'
@@ -38,4 +40,17 @@ export function volumeBackup(volume: Volume, crc32: Crc32): AsyncIterable<Uint8A
     }
   }
   return backupBytes({ scan, crc32 })
+}
+
+/** Writes the next records of a backup's files. */
+export async function restoreFilePieces(
+  volume: Volume,
+  items: readonly EngineItem[],
+): Promise<void> {
+  for (const [key, bytes] of items) {
+    const [file = '', at, size] = key.split(' ')
+    if (!FILE_HASH.test(file)) throw skerryError('BACKUP_INVALID', 'a file has no hash as its name')
+    await volume.append(`${file}.part`, Number(at), bytes)
+    if (Number(at) + bytes.length === Number(size)) await volume.finish(`${file}.part`, file)
+  }
 }

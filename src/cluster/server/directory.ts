@@ -6,6 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 import { holdsData } from '../../store/backup/directory.ts'
 import { LocalStore } from '../../store/local.ts'
 import { openEngine } from '../../store/sqlite.ts'
+import type { CommitObserver } from '../../store/store-engine.ts'
 import { readTable, supersedeEpochs } from '../registry/embedded.ts'
 import { type ConversionCheck, convertKeeper, isKeeperAhead } from '../registry/former-keeper.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -13,13 +14,18 @@ import type { Registry } from '../registry/registry.ts'
 /** A file beside a registry that has been copied to a database. */
 const MOVED = 'moved.txt'
 
+export interface RegistryHooks {
+  readonly check?: ConversionCheck
+  readonly observer?: CommitObserver | undefined
+}
+
 /** Opens or creates the store of an embedded registry. */
 export async function openRegistryStore(
   directory: string,
   env: Env,
-  check?: ConversionCheck,
+  { check, observer }: RegistryHooks = {},
 ): Promise<LocalStore> {
-  const store = await LocalStore.open(await openEngine(directory), env)
+  const store = await LocalStore.open(await openEngine(directory, { observer }), env)
   try {
     await convertKeeper(store, env, check)
   } catch (error) {

@@ -90,8 +90,22 @@ export const commandErrors = {
   },
   EMPTY_START: {
     status: 500,
-    message: (backup: string) =>
-      `this node would start empty, but it has backups, such as '${backup}'; mount its disk and check the options 'data' and 'postgres', or run skerry restore. To start empty on purpose, move the backups out of 'backup.dir' (--backup-dir)`,
+    message: (backup: string, toStartEmpty: string) =>
+      `this node would start empty, but it has backups, such as '${backup}'; mount its disk and check the options 'data' and 'postgres', or run skerry restore. To start empty on purpose, ${toStartEmpty}`,
+  },
+  EMPTY_START_UNCHECKED: {
+    status: 500,
+    message: (why: string, to: string) =>
+      `this node would start empty, and can't tell whether it has a backup: ${why}. Fix that. If the node had data before, mount its disk, or run skerry restore ${to}`,
+  },
+  BUCKET_FAILED: {
+    status: 502,
+    message: (to: string, why: string) => `${to} can't be used: ${why}`,
+  },
+  BACKUP_RIVALS: {
+    status: 409,
+    message: (runs: string) =>
+      `several nodes, or copies of one, have written to this backup; nothing was restored. Add --run with the id of the right one: ${runs}`,
   },
   BACKUP_RUN_FAILED: {
     status: 500,

@@ -39,6 +39,7 @@ export async function eventsFeature(
     ...{ ...calls, env, logger, database, id: store.nodeId },
     options: resolveServerEvents(given, env),
     directory: options.data,
+    changes: context.changes,
     isRegistryElsewhere: options.cluster?.registry !== undefined,
   })
   const failed = (error: unknown): void => {

@@ -12,6 +12,7 @@ import { openEventLog, type EventLog } from '../log/log.ts'
 import type { Interval } from '../log/interval.ts'
 import type { LinkedDatabase } from '../consumers/progress-copy.ts'
 import { Tail } from '../reading/tail.ts'
+import type { Changes } from '../../store/backup/changes.ts'
 import { backupBytes } from '../../store/disk/backup.ts'
 import type { Engine } from '../../store/engine.ts'
 import { openEngine } from '../../store/sqlite.ts'
@@ -43,6 +44,7 @@ export interface EventNodeParts {
   readonly reach: Reach | undefined
   /** The node's data directory; undefined to keep events in memory. */
   readonly directory: string | undefined
+  readonly changes?: Changes | undefined
   /** True if the membership registry is on another node or on Redis. Default false. */
   readonly isRegistryElsewhere?: boolean
 }
@@ -202,7 +204,10 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     const opened =
       directory === undefined
         ? new MemoryEngine(env)
-        : await openEngine(join(directory, name), { converting })
+        : await openEngine(join(directory, name), {
+            converting,
+            observer: parts.changes?.observe(name),
+          })
     toClose.push(opened)
     return opened
   }

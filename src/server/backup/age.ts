@@ -14,9 +14,13 @@ import { decodeText } from '../../runtime/decoding.ts'
 
 const DECRYPT_FIRST = `Skerry can't decrypt with a hardware key. To restore with one, run 'age -d -i KEY_FILE -o ${RECORDS_FILE} ${ENCRYPTED_FILE}' in a copy of the backup's folder, and restore that without --identity`
 
+export function isHardwareKey(recipient: string): boolean {
+  return /^age1tag(pq)?1/.test(recipient)
+}
+
 /** Explains how to restore with a hardware key, which takes a plugin of age; undefined if no recipient is one. */
 function hardwareKeyAdvice(recipients: readonly string[]): string | undefined {
-  return recipients.some((each) => /^age1tag(pq)?1/.test(each)) ? DECRYPT_FIRST : undefined
+  return recipients.some(isHardwareKey) ? DECRYPT_FIRST : undefined
 }
 
 /** @throws SKERRY_OPTION_INVALID if one of them is no public key */

@@ -16,8 +16,8 @@ import { type ByteTransform, STATE_FILE, TOKEN_FILE, type UserChecksums } from '
 // The token file and its state lie beside a backup's records, and never in the stream that a token can download.
 
 export interface UserFiles {
-  readonly tokens: Buffer
-  readonly state: Buffer | undefined
+  readonly tokens: Uint8Array
+  readonly state: Uint8Array | undefined
 }
 
 /**
@@ -59,8 +59,8 @@ export async function addToBackup(
   { tokens, state }: UserFiles,
   encrypt: ByteTransform | undefined,
 ): Promise<UserChecksums> {
-  const add = async (name: string, plain: Buffer) => {
-    const bytes = encrypt ? await buffer(encrypt(Readable.from(plain))) : plain
+  const add = async (name: string, plain: Uint8Array) => {
+    const bytes = encrypt ? await buffer(encrypt(Readable.from([plain]))) : plain
     const file = join(folder, encrypt ? `${name}.age` : name)
     await writeFile(file, bytes, { flush: true, mode: PRIVATE_FILE })
     return hash('sha256', bytes)
@@ -117,7 +117,7 @@ export async function createUserFiles(
   commit: () => Promise<void>,
 ): Promise<void> {
   const created: string[] = []
-  const create = async (file: string, bytes: Buffer) => {
+  const create = async (file: string, bytes: Uint8Array) => {
     try {
       makePrivateDirectory(dirname(file))
       const handle = await open(file, 'wx', PRIVATE_FILE)

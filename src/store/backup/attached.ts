@@ -4,8 +4,13 @@ import { metadataKey, recordsAt } from '../layout.ts'
 import { RECORD } from '../records.ts'
 
 /** The prefix of the metadata records in which `features/files/ledger.ts` stores what a node knows of files. */
-const FACTS = metadataKey(RECORD.files)
+export const FACTS = metadataKey(RECORD.files)
 const READ_FACTS = /^(attachment|claim|wanted)\//
+
+/** Returns the hash of the file that a record is about; undefined for other records. */
+export function parseFactKey(key: string): string | undefined {
+  return key.startsWith(FACTS) ? /\/([0-9a-f]{64})\//.exec(key)?.[1] : undefined
+}
 
 /** A file that is not as its entry says. */
 export interface FaultyFile {

@@ -6,7 +6,8 @@ import { COPY_LABEL_KEY, pathOfVersionKey } from '../layout.ts'
 import { isOldData } from '../sqlite/building.ts'
 import { AttachedFiles, faultWords } from './attached.ts'
 import { checkSqlite } from './database.ts'
-import { partsOf, STORE } from './directory.ts'
+import { STORE } from './copy.ts'
+import { partsOf } from './directory.ts'
 
 /** The damage in one database of a data directory. */
 export interface PartFaults {

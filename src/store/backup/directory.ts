@@ -4,13 +4,10 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { isDesktopFile } from '../../runtime/empty-folder.ts'
 import { BUILDING } from '../sqlite/building.ts'
 import { LOCK } from '../sqlite/files.ts'
+import { STORE } from './copy.ts'
 
 /** The databases that features keep in subdirectories of a data directory, in backup order. */
 const OTHER_PARTS = ['hints', 'events', 'cluster']
-export const STORE = 'store'
-
-/** The databases that hold JSON entries by path. The event log and its hints hold raw key-value records instead. */
-export const STORES = ['cluster', STORE]
 
 /** The names that a directory may contain and still count as empty. Some file systems create `lost+found`. */
 const IGNORED_NAMES = new Set([BUILDING, LOCK, 'lost+found'])

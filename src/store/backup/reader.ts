@@ -61,6 +61,26 @@ export async function* backupPieces(
   if (at !== names?.length) throw skerryError('BACKUP_INVALID', 'it ends too early')
 }
 
+/** Passes the bytes of a backup through, and verifies its records and shows them to `visit` on the way. */
+export async function* passVerified(
+  bytes: AsyncIterable<Uint8Array>,
+  crc32: Crc32 | undefined,
+  visit: (piece: BackupPiece) => void,
+): AsyncGenerator<Uint8Array> {
+  const read: Uint8Array[] = []
+  async function* reading(): AsyncGenerator<Uint8Array> {
+    for await (const piece of bytes) {
+      read.push(piece)
+      yield piece
+    }
+  }
+  for await (const piece of backupPieces(reading(), crc32)) {
+    visit(piece)
+    yield* read.splice(0)
+  }
+  yield* read
+}
+
 /** Verifies the checksum of a backup frame, and decodes the frame. Frames of older releases have no checksum. */
 function contentOf(payload: Uint8Array, crc32: Crc32): unknown {
   const value = checkedValue('', payload, crc32)

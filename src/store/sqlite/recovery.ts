@@ -6,12 +6,12 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import { TURN_MS } from '../../core/time-slice.ts'
 import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
-import type { StoreStep } from '../store-engine.ts'
+import type { CommitObserver, StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
 import { codeOf, isDamage, isLocked, MUST_REOPEN } from './failure.ts'
 import { fillReserve, freeBytes, MEBIBYTE, releaseReserve } from './reserve.ts'
 import { LOG_BYTES } from './schema.ts'
-import { type Later, Session, SUPERSEDED } from './session.ts'
+import { formatPosition, type Later, Session, SUPERSEDED } from './session.ts'
 
 /** The initial delay before retrying a failing disk. The delay then grows up to `LONGEST_WAIT_MS`. */
 const FIRST_WAIT_MS = 50
@@ -55,6 +55,7 @@ export class RecoveringEngine {
   /** True from a write that met a lock until the recovery begins. */
   #isLockedOut = false
   #waitsForDisk = true
+  #observer: CommitObserver | undefined
   #closed: Promise<void> | undefined
 
   constructor(dir: string, session: Session, unlock: () => void) {
@@ -77,6 +78,11 @@ export class RecoveringEngine {
   watchLoss(listener: LossListener): void {
     this.#lossListeners.push(listener)
     this.#reportLoss(listener)
+  }
+
+  observe(observer: CommitObserver): void {
+    this.#observer = observer
+    this.watchLoss(() => observer.lost())
   }
 
   waitForDisk(waits: boolean): void {
@@ -191,6 +197,7 @@ export class RecoveringEngine {
     this.session.snapshots.advance()
     // Keep listeners from reading rows at once, since the next commit would wait for that.
     this.session.snapshots.spend(TURN_MS)
+    this.#observer?.committed(steps, formatPosition(this.session.writes, id))
     shown?.()
   }
 

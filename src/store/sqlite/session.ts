@@ -39,7 +39,12 @@ const SHRINK_ROUNDS = 16
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL), probes = ?'
 /** SQL that changes a page, and keeps the id of the last write readable. */
 const PROBE = 'UPDATE progress SET probes = ~probes'
-const PROGRESS = 'SELECT writes, max(probes, ~probes) FROM progress'
+export const PROGRESS = 'SELECT writes, max(probes, ~probes) FROM progress'
+
+/** Names a commit by the two values of {@link PROGRESS}. */
+export function formatPosition(writes: number, id: number): string {
+  return `${writes}-${id}`
+}
 
 export const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 

@@ -2,7 +2,12 @@ import { access } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { isOfEmptyStart, MANIFEST_FILE } from '../../../server/backup/backup.ts'
+import { parseRunFolder, RUNS } from '../continuous/names.ts'
+import { openBucket } from './open-bucket.ts'
 import { type DatedBackup, datedBackups, datedFolders } from './rotation.ts'
+
+const MOVE_AWAY = "move the backups out of 'backup.dir' (--backup-dir)"
+const OTHER_PREFIX = "give 'backup.to' (--backup-to) another prefix or folder"
 
 /**
  * Refuses a new store beside backups. Its disk may only be unmounted, and its backups would pass for the newest data.
@@ -14,7 +19,24 @@ export async function assertNoBackups(dir: string): Promise<void> {
     if (error.code === 'ENOTDIR') return undefined
     throw skerryErrorFrom(error, 'FILE_FAILED', dir, messageOf(error))
   })
-  if (name !== undefined) throw skerryError('EMPTY_START', join(resolve(dir), name))
+  if (name !== undefined) throw skerryError('EMPTY_START', join(resolve(dir), name), MOVE_AWAY)
+}
+
+/**
+ * Does the same for a continuous backup. A bucket that does not answer may have one.
+ * @throws SKERRY_EMPTY_START, SKERRY_EMPTY_START_UNCHECKED
+ */
+export async function assertNoRuns(to: string): Promise<void> {
+  const bucket = await openBucket(to)
+  let folders: string[]
+  try {
+    folders = await bucket.list(RUNS)
+  } catch (error) {
+    throw skerryErrorFrom(error, 'EMPTY_START_UNCHECKED', messageOf(error), to)
+  } finally {
+    bucket.close()
+  }
+  if (folders.some(parseRunFolder)) throw skerryError('EMPTY_START', to, OTHER_PREFIX)
 }
 
 async function findBackupToRestore(dir: string): Promise<string | undefined> {

@@ -2,13 +2,14 @@ import { Gauge } from 'prom-client'
 import { NS_PER_MS } from '../../../core/env.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import type { LastBackup } from './last-backup.ts'
-import type { BackupSchedule } from './schedule.ts'
+import type { Backups } from './open-backups.ts'
 
 export function addBackupMetrics(
   context: NodeContext,
-  schedule: BackupSchedule | undefined,
+  { schedule, continuous }: Backups,
   last: LastBackup,
 ): void {
+  const scheduled = schedule ?? continuous
   const measureRecordedAge = async () => {
     await last.refresh()
     return last.ms && Math.max(0, Number(context.env.now() / NS_PER_MS) - last.ms)
@@ -25,11 +26,16 @@ export function addBackupMetrics(
   gauge(
     'skerry_backup_age_seconds',
     'The age of the last backup; with a schedule that has none yet, the time since the start.',
-    schedule ? async () => schedule.ageMs : measureRecordedAge,
+    scheduled ? async () => scheduled.ageMs : measureRecordedAge,
   )
   gauge(
     'skerry_backup_interval_seconds',
     'The interval of scheduled backups.',
-    async () => schedule?.everyMs,
+    async () => scheduled?.everyMs,
+  )
+  gauge(
+    'skerry_backup_behind_seconds',
+    'The age of the oldest acknowledged write or file that a restore of the continuous backup would lack; otherwise 0.',
+    async () => continuous?.behindMs,
   )
 }

@@ -8,12 +8,11 @@ import type { Witnesses } from '../../../server/devices/recovery/witnesses.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { TimeBudget } from '../../../server/http/budget.ts'
 import { warnOperator } from '../../../server/log.ts'
-import { durationMs } from '../../../server/options/duration.ts'
 import { findingsOf } from './findings.ts'
 import { lastBackupMs, recordBackup } from '../../../server/backup/last.ts'
 import { MissingBackups } from './missing.ts'
-import { BackupSeries, type Taken, type Written } from './series.ts'
-import { type BackupOptions, DEFAULT_EVERY } from './table.ts'
+import type { BackupSeries, Taken, Written } from './series.ts'
+import { measureInterval, type Timetable } from './timetable.ts'
 
 /** The longest pause. One long timer would miss a suspension of the machine, or a correction of its clock. */
 const CHECK_MS = 60_000
@@ -34,7 +33,7 @@ type Source = () => AsyncIterable<Uint8Array>
 
 /** Takes the backups of the option `backup`, one at a time. Of a shared store's servers, only the leading one does. */
 export class BackupSchedule {
-  readonly everyMs: number
+  readonly #timetable: Timetable
   readonly #context: NodeContext
   readonly #series: BackupSeries
   readonly #missing: MissingBackups
@@ -57,20 +56,17 @@ export class BackupSchedule {
   #failure: { cause: string; retries: number } | undefined
   #logged: readonly string[] = []
 
-  /** @throws SKERRY_OPTION_INVALID */
-  static async open(context: NodeContext, options: BackupOptions, source: Source) {
-    const series = await BackupSeries.open(context, options)
-    if (series.encryptionWarning) warnOperator(context.options.logger, {}, series.encryptionWarning)
-    return new BackupSchedule(context, series, source, durationMs(options.every ?? DEFAULT_EVERY))
-  }
-
-  constructor(context: NodeContext, series: BackupSeries, source: Source, everyMs: number) {
-    this.everyMs = everyMs
+  constructor(context: NodeContext, series: BackupSeries, source: Source, timetable: Timetable) {
+    this.#timetable = timetable
     this.#context = context
     this.#series = series
     this.#missing = new MissingBackups(context, series.dir)
     this.#source = source
     this.#openedMs = context.env.monotonicMs()
+  }
+
+  get everyMs(): number {
+    return measureInterval(this.#timetable, this.#last?.startedMs ?? this.#nowMs)
   }
 
   /** The age of the last backup. Without one, the time since the node's start. */
@@ -174,7 +170,7 @@ export class BackupSchedule {
   get #dueInMs(): number {
     // Without this, a clock that is set back would postpone the backup by as much.
     if (!this.#last || this.#last.startedMs > this.#nowMs) return 0
-    return Math.max(0, this.everyMs - this.ageMs)
+    return Math.max(0, this.#timetable(this.#last.startedMs) - this.#nowMs)
   }
 
   async #takeIfDue(signal: AbortSignal): Promise<void> {

@@ -45,30 +45,24 @@ export class BackupSeries {
   readonly #keep: number
   readonly #tokenFile: string | undefined
   readonly #encryption: BackupEncryption | undefined
+  /** True if the operator has asked for no encryption. */
+  readonly #isPlain: boolean
   readonly #epochAtStart: string
   #beforeEmptyStart: readonly string[] = []
   #isLastEncrypted = false
 
-  /** @throws SKERRY_OPTION_INVALID */
-  static async open(context: NodeContext, options: BackupOptions): Promise<BackupSeries> {
-    const { encryptTo } = options
-    if (encryptTo === undefined) return new BackupSeries(context, options)
-    const { encryptionTo } = await import('../../../server/backup/age.ts')
-    return new BackupSeries(context, options, encryptionTo([encryptTo].flat(), 'backup.encryptTo'))
-  }
-
-  constructor(context: NodeContext, options: BackupOptions, encryption?: BackupEncryption) {
+  constructor(
+    context: NodeContext,
+    options: BackupOptions & { dir: string },
+    encryption?: BackupEncryption,
+  ) {
     this.dir = resolve(options.dir)
     this.#context = context
     this.#keep = options.keep ?? DEFAULT_KEEP
     this.#tokenFile = options.withUsers === false ? undefined : context.options.tokenFile
     this.#encryption = encryption
+    this.#isPlain = options.encryptTo === false
     this.#epochAtStart = context.store.epoch
-  }
-
-  /** Says how to restore, if `--identity` can't. */
-  get encryptionWarning(): string | undefined {
-    return this.#encryption?.warning
   }
 
   /** The paths of the last backups from before the node began empty, oldest first. */
@@ -123,7 +117,7 @@ export class BackupSeries {
   async add(bytes: AsyncIterable<Uint8Array>, startedMs: number): Promise<Written> {
     const [{ logger }, encryption] = [this.#context.options, this.#encryption]
     // The folder may be copied to where others can read it.
-    if (this.#isLastEncrypted && !encryption) throw new Error(UNENCRYPTED)
+    if (this.#isLastEncrypted && !encryption && !this.#isPlain) throw new Error(UNENCRYPTED)
     const name = datedName(new Date(startedMs))
     const folder = join(this.dir, name)
     const decided = this.witnesses?.decided

@@ -1,0 +1,79 @@
+import type { Base, Catalog, LogEnd, Run } from './catalog.ts'
+import type { Segment } from './names.ts'
+
+/** A run in a chain, with the number of its segments that belong to the chain. */
+interface Link {
+  readonly run: Run
+  readonly segments: number
+}
+
+/** A base, and the segments that follow it without a gap. */
+export interface Replay {
+  readonly base: Base
+  readonly segments: readonly Segment[]
+  /** Set if they end at a gap: says which segment is missing. */
+  readonly gap?: string
+}
+
+/** A run, and the runs that it continues. Their logs are one series of segments. */
+export class Chain {
+  readonly #catalog: Catalog
+  /** Oldest first. */
+  readonly #links: Link[] = []
+
+  /** @param end its `segments` are Infinity if their number is not known */
+  constructor(catalog: Catalog, runs: readonly Run[], end: LogEnd) {
+    this.#catalog = catalog
+    let next: LogEnd | undefined = end
+    for (const run of runs.toReversed()) {
+      if (run.id !== next?.run) continue
+      this.#links.unshift({ run, segments: next.segments })
+      next = run.header?.continues
+    }
+  }
+
+  get length(): number {
+    return this.#links.length
+  }
+
+  /** Newest first. */
+  get bases(): Base[] {
+    return this.#links
+      .flatMap(({ run, segments }) => run.bases.filter(({ until }) => until < segments))
+      .reverse()
+  }
+
+  /** Lists the segments after a base, up to the first that has a commit after `atMs`. */
+  async follow(base: Base, atMs = Infinity): Promise<Replay> {
+    const segments: Segment[] = []
+    const first = this.#links.findIndex(({ run }) => run.id === base.run)
+    for (const { run, segments: count } of this.#links.slice(first)) {
+      let next = run.id === base.run ? base.from : 0
+      const least = run.id === base.run ? base.until + 1 : 0
+      let hasLater = false
+      for (const segment of await this.#catalog.listSegments(run.id, next)) {
+        if (next >= count) break
+        hasLater = segment.number !== next
+        if (hasLater) break
+        if (next >= least && segment.lastCommitMs > atMs) return { base, segments }
+        segments.push(segment)
+        next++
+      }
+      if (!hasLater && next >= (count === Infinity ? least : count)) continue
+      // Each segment has a time of its own, so the missing one is after that time.
+      if (next >= least && segments.at(-1)?.lastCommitMs === atMs) return { base, segments }
+      return { base, segments, gap: `the segment ${next} of the run ${run.id} is missing` }
+    }
+    return { base, segments }
+  }
+
+  /** Says what keeps a restore from reaching the end of the chain from its newest base; undefined if nothing does. */
+  async findFault(): Promise<string | undefined> {
+    const [base] = this.bases
+    if (base === undefined) return 'the last base is missing'
+    if (base.parts === undefined) return `a part of ${base.name} is missing`
+    const headless = this.#links.find(({ run }) => run.header === undefined)
+    if (headless) return `the header of the run ${headless.run.id} is missing`
+    return (await this.follow(base)).gap
+  }
+}

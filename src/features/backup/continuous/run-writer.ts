@@ -1,0 +1,373 @@
+import { Deferred } from '../../../core/deferred.ts'
+import { type Env, NS_PER_MS, randomId } from '../../../core/env.ts'
+import { messageOf } from '../../../core/errors.ts'
+import { sleep } from '../../../core/sleep.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import { passVerified } from '../../../store/backup/reader.ts'
+import type { Crc32 } from '../../../store/disk/checksum.ts'
+import { readMetadata } from '../../../store/reading.ts'
+import { RECORD } from '../../../store/records.ts'
+import type { Store } from '../../../store/store.ts'
+import type { Bucket } from './bucket.ts'
+import { Catalog, FORMAT, type Header, type LogEnd, type Manifest, type Run } from './catalog.ts'
+import { Chain } from './chain.ts'
+import { type Codec, cutIntoParts, encodeJson, encodeObject, PART_BYTES } from './content.ts'
+import { FileQueue, type FileSource } from './file-queue.ts'
+import { createFileAlias, type Lineage, packLineage, unpackLineage } from './lineage.ts'
+import * as names from './names.ts'
+import { removeExpired, removeUnfinished } from './retention.ts'
+import type { Retries } from './retries.ts'
+import { SegmentLog } from './segment-log.ts'
+
+const CHECK_MS = 3_600_000
+
+/** The longest pause. One long timer would miss a suspension of the machine, or a correction of its clock. */
+const WAKE_MS = 60_000
+
+/** The most runs that share a base. Each costs a restore and the hourly check some requests. */
+const MAX_CHAIN_RUNS = 50
+
+/** The number of ancestors that are remembered although the bucket lacks them. Its disk may only be unmounted. */
+const ABSENT_RUNS_KEPT = 100
+
+const UNENCRYPTED =
+  "the last run is encrypted, and the next would not be; set 'backup.encryptTo' (--backup-encrypt-to), or --backup-unencrypted"
+
+/** What a node gives to its continuous backup. */
+export interface BackupParts {
+  readonly env: Env
+  readonly store: Pick<Store, 'nodeId' | 'epoch' | 'notes' | 'saveNotes'>
+  readonly bucket: Bucket
+  readonly encode: Codec
+  /** Empty for no encryption, and undefined if the operator has not chosen. */
+  readonly recipients: readonly string[] | undefined
+  readonly files: FileSource
+  readonly keepForMs: number
+  /** Default: 8 MiB. */
+  readonly partBytes?: number
+  readonly crc32?: Crc32
+  /** Streams a backup of all databases, without the files. */
+  readBase(): AsyncIterable<Uint8Array>
+  /** Returns the time at which the base after one of this time is due. */
+  scheduleBase(lastMs: number): number
+  /** Returns the node's last decisions, as a witness keeps them. */
+  readDecided(): string | undefined
+  /** Shows the node the decisions that a manifest has kept. */
+  hearDecided(decided: string): Promise<void>
+  baseStored(manifest: Manifest): void
+}
+
+/** What the sender does for its present run. */
+export interface RunHost {
+  readonly retries: Retries
+  /** Cuts a segment that has the users, whether or not anything has changed. */
+  cutForBase(): ReturnType<SegmentLog['append']>
+  /** Is called when {@link RunWriter.sinceMs} may have changed. */
+  changed(): void
+  /** Asks for a new run, since this one can't be restored. */
+  broken(why: string): void
+}
+
+/** Writes one run: its header, its bases and its files. It also checks the bucket each hour, and deletes what expires. */
+export class RunWriter {
+  /** The runs of other writers, as of the last check. */
+  rivals: readonly string[] = []
+  /** The reason why the last base could not be taken. */
+  baseFailure: string | undefined
+  /** The reason why old objects stay. */
+  keptBecause: string | undefined
+  lastBaseMs: number | undefined
+  /** Undefined while no segment is of use: until the first base begins, unless the run continues another. */
+  log: SegmentLog | undefined
+  readonly files: FileQueue
+  readonly #parts: BackupParts
+  readonly #host: RunHost
+  readonly #id: string
+  readonly #lineage: Lineage
+  readonly #abort = new AbortController()
+  /** Ends the bases and checks, but not the segments and files. */
+  readonly #abortUpkeep = new AbortController()
+  readonly #bucket: Bucket
+  readonly #catalog: Catalog
+  readonly #announced = new Deferred<void>()
+  #ancestors: Header['ancestors'] = {}
+  #continues: LogEnd | undefined
+  /** The time from which a restore would lack writes, as long as the run has no base. */
+  #unprotectedSinceMs: number | undefined
+  #checkedMs = -Infinity
+  #wake = new AbortController()
+  /** The callers that wait for a base which has yet to begin. */
+  #requested: Deferred<Manifest> | undefined
+  #taking: Deferred<Manifest> | undefined
+
+  /**
+   * @param stored the store's lineage, if it has one
+   * @param sinceMs the time from which the bucket may lack writes
+   * @param continues the end of a log that has all data from before this process
+   */
+  constructor(
+    parts: BackupParts,
+    host: RunHost,
+    stored: Lineage | undefined,
+    { sinceMs, continues }: { readonly sinceMs: number; readonly continues?: LogEnd | undefined },
+  ) {
+    const { env, files, recipients = [] } = parts
+    this.#parts = parts
+    this.#host = host
+    this.#lineage = stored ?? { fileKey: randomId(env) + randomId(env), runs: {} }
+    this.#id = names.createRunId(env, Object.keys(this.#lineage.runs), this.#nowMs)
+    this.#unprotectedSinceMs = sinceMs
+    this.#continues = continues
+    this.#bucket = host.retries.wrap(parts.bucket, this.#abort.signal)
+    this.#catalog = new Catalog(host.retries.wrap(parts.bucket, this.#abortUpkeep.signal))
+    this.files = new FileQueue(
+      {
+        ...{ env, source: files, signal: this.#abort.signal, changed: () => host.changed() },
+        alias: createFileAlias(env, this.#lineage, recipients),
+        send: (name, bytes) => this.#putParts(this.#bucket, name, bytes),
+      },
+      sinceMs,
+    )
+    if (continues) this.log = this.#createLog()
+  }
+
+  static async readLineage(store: BackupParts['store']): Promise<Lineage | undefined> {
+    const bytes = await readMetadata(store, RECORD.backupLineage)
+    return bytes && unpackLineage(bytes)
+  }
+
+  /** The time of the oldest cut write or file that a restore would lack. */
+  get sinceMs(): number | undefined {
+    return findEarliest(this.#unprotectedSinceMs, this.log?.sinceMs, this.files.sinceMs)
+  }
+
+  get hasBase(): boolean {
+    return this.#unprotectedSinceMs === undefined
+  }
+
+  /** The end of the log, if a restore reaches it. */
+  get end(): LogEnd | undefined {
+    if (!this.hasBase || this.log!.sentCount < this.log!.length) return undefined
+    return { run: this.#id, segments: this.log!.length }
+  }
+
+  /** Resolves once the upkeep has been stopped. */
+  async play(): Promise<void> {
+    const { signal } = this.#abortUpkeep
+    try {
+      await this.#host.retries.run(signal, () => this.#announce())
+      for (let failures = 0; ;) {
+        signal.throwIfAborted()
+        this.#wake = new AbortController()
+        const isFine = await this.#keepUp()
+        failures = isFine ? 0 : failures + 1
+        const dueInMs = Math.min(WAKE_MS, this.#baseDueInMs)
+        const pauseMs = isFine ? dueInMs : backoffSpanMs(failures - 1, 1000, CHECK_MS)
+        await sleep(this.#parts.env, pauseMs, this.#wake.signal)
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+  }
+
+  /** Takes a base that begins after this call. */
+  takeBase(): Promise<Manifest> {
+    this.#requested ??= new Deferred()
+    this.#wake.abort()
+    return this.#requested.promise
+  }
+
+  /** Ends the wait of those who have asked for a base. */
+  refuseRequests(error: Error): void {
+    this.#taking?.reject(error)
+    this.#requested?.reject(error)
+    this.#requested = undefined
+  }
+
+  stopUpkeep(): void {
+    this.#abortUpkeep.abort()
+    this.#wake.abort()
+    this.refuseRequests(new Error('the node is stopping, or has begun a new run'))
+  }
+
+  stop(): void {
+    this.stopUpkeep()
+    this.#abort.abort()
+    this.#announced.reject(new Error('the run has ended'))
+  }
+
+  get #nowMs(): number {
+    return Number(this.#parts.env.now() / NS_PER_MS)
+  }
+
+  get #baseDueInMs(): number {
+    const lastMs = this.lastBaseMs
+    // Without the last check, a clock that is set back would postpone the base by as much.
+    if (this.#requested || lastMs === undefined || lastMs > this.#nowMs) return 0
+    return Math.max(0, this.#parts.scheduleBase(lastMs) - this.#nowMs)
+  }
+
+  #createLog(): SegmentLog {
+    return new SegmentLog({
+      ...{ run: this.#id, bucket: this.#bucket, encode: this.#parts.encode },
+      announced: this.#announced.promise,
+      sent: () => this.#host.changed(),
+      failed: (error) => {
+        if (!this.#abort.signal.aborted) this.#host.broken(messageOf(error))
+      },
+    })
+  }
+
+  /** Records the run in the store, and then in the bucket. In the other order, a crash would make it a rival. */
+  async #announce(): Promise<void> {
+    const { store, recipients } = this.#parts
+    const catalog = this.#catalog
+    const runs = await catalog.listRuns()
+    if (recipients === undefined && runs.at(-1)?.header?.recipients.length)
+      throw new Error(UNENCRYPTED)
+    this.#ancestors = await countAncestors(catalog, runs, this.#lineage)
+    const chain = this.#continues && new Chain(catalog, runs, this.#continues)
+    if (!chain || chain.length >= MAX_CHAIN_RUNS || (await chain.findFault()))
+      this.#continues = undefined
+    const lineage = { ...this.#lineage, runs: { ...this.#ancestors, [this.#id]: null } }
+    this.#abortUpkeep.signal.throwIfAborted()
+    await store.saveNotes([{ name: RECORD.backupLineage, value: packLineage(lineage) }])
+    const header: Header = {
+      ...{ format: FORMAT, node: store.nodeId, epoch: store.epoch, recipients: recipients ?? [] },
+      ...{ ancestors: this.#ancestors, continues: this.#continues },
+    }
+    await catalog.bucket.put(names.nameHeader(this.#id), encodeJson(header))
+    if (this.#continues) {
+      this.lastBaseMs = chain!.bases[0]!.startMs
+      this.#unprotectedSinceMs = undefined
+    }
+    this.#announced.resolve()
+    this.#host.changed()
+  }
+
+  /** Does what is due. Resolves to false if it has failed. */
+  async #keepUp(): Promise<boolean> {
+    const isBaseDue = this.#baseDueInMs === 0
+    if (!isBaseDue && this.#parts.env.monotonicMs() - this.#checkedMs < CHECK_MS) return true
+    const taking = (this.#taking = isBaseDue ? this.#requested : undefined)
+    if (isBaseDue) this.#requested = undefined
+    // Retention relies on this: a file that is not listed below is sent later.
+    const startMs = this.#nowMs
+    try {
+      const { runs, aliases } = await this.#check()
+      if (isBaseDue) {
+        await this.#remove(() => removeUnfinished(this.#catalog, runs))
+        const manifest = await this.#putBase(startMs, aliases)
+        await this.#removeExpired(manifest)
+        taking?.resolve(manifest)
+      }
+      this.baseFailure = undefined
+      return true
+    } catch (error) {
+      this.#abortUpkeep.signal.throwIfAborted()
+      this.baseFailure = messageOf(error)
+      taking?.reject(error as Error)
+      return false
+    }
+  }
+
+  async #check(): Promise<{ runs: Run[]; aliases: string[] }> {
+    const catalog = this.#catalog
+    const end = { run: this.#id, segments: this.log?.sentCount ?? 0 }
+    const runs = await this.#listRuns()
+    const fault = this.hasBase && (await new Chain(catalog, runs, end).findFault())
+    if (fault) this.#host.broken(fault)
+    for (const { decided } of runs.flatMap(({ bases }) => bases.at(-1) ?? []))
+      if (decided !== undefined) await this.#parts.hearDecided(decided)
+    const aliases = await this.files.compare(() => catalog.listFiles())
+    this.#checkedMs = this.#parts.env.monotonicMs()
+    return { runs, aliases }
+  }
+
+  async #listRuns(): Promise<Run[]> {
+    const runs = await this.#catalog.listRuns()
+    const rivals = await this.#catalog.findRivals(runs, this.#id, this.#ancestors)
+    this.rivals = rivals.map(({ id }) => id)
+    return runs
+  }
+
+  async #putBase(startMs: number, aliases: readonly string[]): Promise<Manifest> {
+    const { recipients = [], crc32 } = this.#parts
+    const { bucket } = this.#catalog
+    const from = (this.log ??= this.#createLog()).length
+    const name = names.nameBase(this.#id, from, this.#nowMs)
+    const decided = this.#parts.readDecided()
+    let records = 0
+    let damaged = 0
+    const bytes = passVerified(this.#parts.readBase(), crc32, ([, items, missing]) => {
+      this.#abortUpkeep.signal.throwIfAborted()
+      records += items.length
+      damaged += missing.length
+    })
+    await this.#putParts(bucket, name, bytes)
+    await bucket.put(names.nameFileList(name), encodeJson(aliases))
+    this.#abortUpkeep.signal.throwIfAborted()
+    // The databases were read at different times. The last values of all keys that changed meanwhile make up for that.
+    const last = this.#host.cutForBase()
+    await last.sent
+    const manifest: Manifest = {
+      ...{ format: FORMAT, recipients, from, until: last.number, startMs },
+      ...{ endMs: last.lastCommitMs, records, damaged, decided },
+    }
+    await bucket.put(names.nameManifest(name), encodeJson(manifest))
+    this.lastBaseMs = startMs
+    this.#unprotectedSinceMs = undefined
+    this.#parts.baseStored(manifest)
+    this.#host.changed()
+    return manifest
+  }
+
+  async #putParts(bucket: Bucket, whole: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+    const { encode, partBytes = PART_BYTES } = this.#parts
+    for await (const [name, content] of cutIntoParts(whole, bytes, partBytes))
+      await bucket.put(name, await encodeObject(encode, name, content))
+  }
+
+  async #removeExpired({ damaged }: Manifest): Promise<void> {
+    if (damaged > 0) {
+      this.keptBecause = 'the last base lacks damaged records'
+      return
+    }
+    const runs = await this.#listRuns()
+    await this.#remove(() =>
+      removeExpired(this.#catalog, runs, this.#nowMs - this.#parts.keepForMs),
+    )
+  }
+
+  /** Beside a rival, nobody knows yet which data is the right one. */
+  async #remove(work: () => Promise<void>): Promise<void> {
+    if (this.rivals.length > 0) return
+    try {
+      await work()
+      this.keptBecause = undefined
+    } catch (error) {
+      this.#abortUpkeep.signal.throwIfAborted()
+      this.keptBecause = messageOf(error)
+    }
+  }
+}
+
+/** Completes a lineage with the number of segments that each run without a successor has now. */
+async function countAncestors(catalog: Catalog, runs: readonly Run[], lineage: Lineage) {
+  const present = new Map(runs.map((run) => [run.id, run]))
+  const absent = Object.keys(lineage.runs).filter((id) => !present.has(id))
+  const forgotten = new Set(absent.sort().slice(0, -ABSENT_RUNS_KEPT))
+  const ancestors: Record<string, number> = {}
+  for (const [id, segments] of Object.entries(lineage.runs)) {
+    if (forgotten.has(id)) continue
+    const run = present.get(id)
+    const last = segments === null && run ? await catalog.findLastSegment(run) : undefined
+    ancestors[id] = segments ?? (last ? last.number + 1 : 0)
+  }
+  return ancestors
+}
+
+export function findEarliest(...times: (number | undefined)[]): number | undefined {
+  const known = times.filter((time) => time !== undefined)
+  return known.length > 0 ? Math.min(...known) : undefined
+}

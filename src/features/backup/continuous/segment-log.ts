@@ -1,0 +1,100 @@
+import type { Packable } from '../../../core/codec.ts'
+import { Deferred } from '../../../core/deferred.ts'
+import type { ChangeSet } from '../../../store/backup/changes.ts'
+import type { Bucket } from './bucket.ts'
+import { type Codec, encodeObject } from './content.ts'
+import { nameSegment, type Segment } from './names.ts'
+
+/** The token file, and its state if it has one. */
+export type Users = readonly [tokens: Uint8Array, state: Uint8Array | null]
+
+/** The content of a segment. It has the users only if they have changed, or if it ends a base. */
+export type SegmentContent = readonly [changes: ChangeSet, users: Users | null]
+
+export interface Cut {
+  readonly changes: ChangeSet
+  readonly bytes: number
+  /** The time of its oldest write; undefined if it has only routine records. */
+  readonly sinceMs: number | undefined
+  readonly lastCommitMs: number
+  /** Read after the changes, since a node refuses a token file that is older than its store. */
+  readonly users: Promise<Users | undefined>
+}
+
+interface Queued {
+  readonly name: string
+  readonly sinceMs: number | undefined
+  readonly encoded: Promise<Uint8Array>
+  readonly sent: Deferred<void>
+  bytes: number
+}
+
+interface LogParts {
+  readonly run: string
+  readonly bucket: Bucket
+  readonly encode: Codec
+  /** Segments wait for this, since a run's header comes first. */
+  readonly announced: Promise<void>
+  sent(): void
+  readonly failed: (error: unknown) => void
+}
+
+/** Sends the segments of one run, in order. */
+export class SegmentLog {
+  /** The number of segments that have been cut. */
+  length = 0
+  queuedBytes = 0
+  readonly #parts: LogParts
+  readonly #queue: Queued[] = []
+  #lastCommitMs: number | undefined
+
+  constructor(parts: LogParts) {
+    this.#parts = parts
+  }
+
+  /** The number of segments that the bucket has acknowledged. */
+  get sentCount(): number {
+    return this.length - this.#queue.length
+  }
+
+  /** The time of the oldest write that has not been sent. */
+  get sinceMs(): number | undefined {
+    return this.#queue.find(({ sinceMs }) => sinceMs !== undefined)?.sinceMs
+  }
+
+  append({ changes, bytes, sinceMs, users, ...cut }: Cut): Segment & { sent: Promise<void> } {
+    const number = this.length++
+    // A restore names a segment by its time, so a millisecond has only one.
+    const gapMs = cut.lastCommitMs - (this.#lastCommitMs ?? -Infinity)
+    const lastCommitMs = gapMs <= 0 && gapMs > -1000 ? this.#lastCommitMs! + 1 : cut.lastCommitMs
+    this.#lastCommitMs = lastCommitMs
+    const name = nameSegment(this.#parts.run, number, lastCommitMs)
+    const encoded = users.then(async (read) => {
+      const content: SegmentContent & Packable = [changes, read ?? null]
+      const object = await encodeObject(this.#parts.encode, name, content)
+      this.queuedBytes += object.length - queued.bytes
+      queued.bytes = object.length
+      return object
+    })
+    // The error is reported in the segment's turn.
+    encoded.catch(() => undefined)
+    const queued: Queued = { name, sinceMs, encoded, bytes, sent: new Deferred() }
+    this.queuedBytes += bytes
+    if (this.#queue.push(queued) === 1) this.#sendAll().catch(this.#parts.failed)
+    return { name, number, lastCommitMs, sent: queued.sent.promise }
+  }
+
+  async #sendAll(): Promise<void> {
+    await this.#parts.announced
+    for (let next; (next = this.#queue[0]);) {
+      await this.#parts.bucket.put(next.name, await next.encoded)
+      this.#queue.shift()
+      this.queuedBytes -= next.bytes
+      next.sent.resolve()
+      // The listener may append, which would start a second loop on an empty queue.
+      const isLast = this.#queue.length === 0
+      this.#parts.sent()
+      if (isLast) return
+    }
+  }
+}

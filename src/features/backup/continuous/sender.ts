@@ -1,0 +1,260 @@
+import { Deferred } from '../../../core/deferred.ts'
+import { type CancelTimer, NS_PER_MS } from '../../../core/env.ts'
+import { messageOf } from '../../../core/errors.ts'
+import { type Changes, MAX_CHANGED_BYTES, type Positions } from '../../../store/backup/changes.ts'
+import type { LogEnd, Manifest } from './catalog.ts'
+import { type Failure, Retries } from './retries.ts'
+import { type BackupParts, findEarliest, RunWriter } from './run-writer.ts'
+import type { SegmentLog, Users } from './segment-log.ts'
+
+/** Changes of this size are cut without a wait. */
+const SEGMENT_BYTES = 4 * 1024 * 1024
+
+/** The time for which the bucket may fail before those who wait for a base are told. */
+const PATIENCE_MS = 1000
+
+/** The time for which a missing object is reported. */
+const REPORT_MS = 3_600_000
+
+/** What a node remembers of its backup across a restart. */
+export interface Mark {
+  /** The time of the oldest write or file that a restore would lack. */
+  readonly behindSinceMs?: number | undefined
+  /** Set by a clean stop whose last segment was acknowledged. */
+  readonly stop?: {
+    readonly end: LogEnd
+    readonly atMs: number
+    /** Describes the options and the databases with which the log was written. */
+    readonly state: string
+  }
+}
+
+export interface SenderParts extends BackupParts {
+  readonly changes: Changes
+  /** The names of the databases that a base has. */
+  readonly databases: readonly string[]
+  /** Differs if a log of other options or another format can't be continued. */
+  readonly settings: string
+  readonly withinMs: number
+  /** Default: 64 MiB. */
+  readonly maxQueuedBytes?: number
+  readonly mark: Mark
+  saveMark(mark: Mark): void
+  /** Resolves to undefined if there are no users, or if they are those of the last call and not needed again. */
+  readUsers(isNeeded: boolean): Promise<Users | undefined>
+  failed(failure: Failure): void
+}
+
+interface CutReason {
+  /** The time of a change outside of the databases. */
+  readonly sinceMs?: number
+  readonly isEndOfBase?: boolean
+}
+
+/** Sends each commit of a node to a bucket. Writes never wait for it. */
+export class Sender {
+  readonly #parts: SenderParts
+  readonly #retries: Retries
+  readonly #abort = new AbortController()
+  #run: RunWriter | undefined
+  /** The time from which the bucket may lack writes, while a run is being prepared. */
+  #sinceMs: number | undefined
+  #savedSinceMs: number | undefined
+  #cancelCut: CancelTimer | undefined
+  #fault: { readonly why: string; readonly untilMs: number } | undefined
+  #isLeaving = false
+  #drained: Deferred<void> | undefined
+  #prepared = Promise.resolve()
+
+  constructor(parts: SenderParts) {
+    const { env, mark } = parts
+    this.#parts = parts
+    this.#retries = new Retries(env, (failure) => {
+      parts.failed(failure)
+      if (env.monotonicMs() - failure.sinceMs >= PATIENCE_MS)
+        this.#run?.refuseRequests(new Error(failure.cause))
+    })
+    // If the data has changed since the stop, then a release or a start without this backup has written to it.
+    const changedMs = this.#findContinued() ? undefined : mark.stop?.atMs
+    this.#sinceMs = findEarliest(mark.behindSinceMs, changedMs, this.#nowMs)
+  }
+
+  /** The age of the oldest acknowledged write or file that a restore would lack; 0 if there is none. */
+  get behindMs(): number {
+    const sinceMs = this.#behindSinceMs
+    return sinceMs === undefined ? 0 : Math.max(1, this.#nowMs - sinceMs)
+  }
+
+  get failure(): Failure | undefined {
+    return this.#retries.failure
+  }
+
+  get run(): RunWriter | undefined {
+    return this.#run
+  }
+
+  /** Says which object was recently found missing. */
+  get fault(): string | undefined {
+    const fault = this.#fault
+    return fault && this.#parts.env.monotonicMs() < fault.untilMs ? fault.why : undefined
+  }
+
+  start(): void {
+    this.#parts.changes.watch(() => this.#committed())
+    this.#beginRun(this.#findContinued())
+  }
+
+  /** Sends the users if they have changed. */
+  sendUsers(): void {
+    if (this.#run?.log) this.#cut(this.#run.log, { sinceMs: this.#nowMs })
+  }
+
+  /** Takes a base that begins after this call. */
+  async takeBase(): Promise<Manifest> {
+    await this.#prepared
+    if (!this.#run || this.#isLeaving) throw new Error('the node is starting or stopping')
+    return this.#run.takeBase()
+  }
+
+  /** Ends the bases and checks, which read the store. */
+  leave(): void {
+    this.#isLeaving = true
+    this.#run?.stopUpkeep()
+    if (this.#parts.changes.sinceMs !== undefined) this.#cutDue()
+  }
+
+  /** Sends what is left once the databases are closed, and resolves when the bucket has it. */
+  async flush(): Promise<void> {
+    const { changes } = this.#parts
+    if (!this.#run?.hasBase || changes.areIncomplete) return
+    this.#cut(this.#run.log!)
+    this.#drained = new Deferred()
+    this.#changed()
+    await this.#drained.promise
+  }
+
+  /** Ends all work. If the bucket has the last commit, the next start continues its log. */
+  stop(): void {
+    const { changes } = this.#parts
+    const isComplete = this.#drained && changes.bytes === 0 && !changes.areIncomplete
+    const end = isComplete ? this.#run?.end : undefined
+    const state = this.#describeState(changes.positions)
+    const stop = end && { stop: { end, atMs: this.#nowMs, state } }
+    this.#parts.saveMark({ behindSinceMs: this.#behindSinceMs, ...stop })
+    this.abandon()
+  }
+
+  /** Ends all work, and saves nothing. */
+  abandon(): void {
+    this.#parts.changes.watch(undefined)
+    this.#abort.abort()
+    this.#cancelCut?.()
+    this.#run?.stop()
+  }
+
+  get #nowMs(): number {
+    return Number(this.#parts.env.now() / NS_PER_MS)
+  }
+
+  get #behindSinceMs(): number | undefined {
+    return findEarliest(this.#sinceMs, this.#run?.sinceMs, this.#parts.changes.sinceMs)
+  }
+
+  /** Compares the databases' own counts of commits, since other releases open them without clearing the mark. */
+  #findContinued(): LogEnd | undefined {
+    const { mark, changes } = this.#parts
+    if (!changes.initialPositions || changes.areIncomplete) return undefined
+    const isSame = mark.stop?.state === this.#describeState(changes.initialPositions)
+    return isSame ? mark.stop.end : undefined
+  }
+
+  #describeState(positions: Positions): string {
+    const { settings, databases } = this.#parts
+    return JSON.stringify([settings, databases.map((name) => [name, positions[name]])])
+  }
+
+  #beginRun(continues?: LogEnd): void {
+    const { store, changes } = this.#parts
+    const sinceMs = (this.#sinceMs = this.#behindSinceMs ?? this.#nowMs)
+    this.#run?.stop()
+    this.#run = undefined
+    if (!continues) changes.clear()
+    this.#changed()
+    if (this.#isLeaving) return
+    const { signal } = this.#abort
+    const host = {
+      retries: this.#retries,
+      cutForBase: () => this.#cut(this.#run!.log!, { isEndOfBase: true }),
+      changed: () => this.#changed(),
+      broken: (why: string) => this.#replaceBrokenRun(why),
+    }
+    const prepare = async () => {
+      const lineage = await this.#retries.run(signal, () => RunWriter.readLineage(store))
+      if (this.#isLeaving || signal.aborted) return
+      const isContinued = lineage && continues && continues.run in lineage.runs
+      const start = { sinceMs, continues: isContinued ? continues : undefined }
+      const run = (this.#run = new RunWriter(this.#parts, host, lineage, start))
+      this.#sinceMs = undefined
+      run.play().catch((error: unknown) => this.#replaceBrokenRun(messageOf(error)))
+      this.#committed()
+    }
+    // Only the end of the sender rejects.
+    this.#prepared = prepare().catch(() => undefined)
+  }
+
+  #replaceBrokenRun(why: string): void {
+    this.#fault = { why, untilMs: this.#parts.env.monotonicMs() + REPORT_MS }
+    this.#beginRun()
+  }
+
+  #committed(): void {
+    const { changes, env, withinMs } = this.#parts
+    const run = this.#run
+    if (!run) return
+    for (const file of changes.files) run.files.add(file)
+    changes.files.clear()
+    // The first base will have what is dropped here.
+    if (!run.log) return changes.clear()
+    if (changes.areIncomplete) return this.#beginRun()
+    if (changes.bytes >= SEGMENT_BYTES) return this.#cutDue()
+    if (changes.sinceMs === undefined || this.#cancelCut) return
+    this.#cancelCut = env.setTimer(withinMs, () => this.#cutDue())
+    this.#changed()
+  }
+
+  #cutDue(): void {
+    const { changes, maxQueuedBytes = MAX_CHANGED_BYTES } = this.#parts
+    this.#cancelCut?.()
+    this.#cancelCut = undefined
+    const log = this.#run?.log
+    if (!log || changes.bytes === 0) return
+    if (log.queuedBytes + changes.bytes > maxQueuedBytes) return this.#beginRun()
+    this.#cut(log)
+  }
+
+  #cut(log: SegmentLog, { sinceMs, isEndOfBase = false }: CutReason = {}) {
+    const { changes, databases } = this.#parts
+    this.#cancelCut?.()
+    this.#cancelCut = undefined
+    const { bytes, lastCommitMs } = changes
+    // Without a write of its own, the segment stands for the present time.
+    const hasWrite = changes.sinceMs !== undefined && !isEndOfBase
+    const segment = log.append({
+      bytes,
+      sinceMs: findEarliest(sinceMs, changes.sinceMs),
+      lastCommitMs: hasWrite ? lastCommitMs : this.#nowMs,
+      changes: changes.take(databases),
+      users: this.#parts.readUsers(isEndOfBase),
+    })
+    this.#changed()
+    return segment
+  }
+
+  #changed(): void {
+    if (this.#abort.signal.aborted) return
+    const sinceMs = this.#behindSinceMs
+    if (sinceMs !== this.#savedSinceMs) this.#parts.saveMark({ behindSinceMs: sinceMs })
+    this.#savedSinceMs = sinceMs
+    if (this.#run?.end && !this.#run.files.isSending) this.#drained?.resolve()
+  }
+}

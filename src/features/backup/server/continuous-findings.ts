@@ -1,0 +1,95 @@
+import type { Finding } from '../../../core/fleet/findings.ts'
+import { counted, listed, spanOf } from '../../../core/fleet/format.ts'
+
+/** The time beyond `within` for which the bucket may be behind or fail without a finding. */
+export const GRACE_MS = 18_000
+
+export interface ContinuousStatus {
+  readonly to: string
+  /** The age of the oldest write that a restore would lack, if that is too long. */
+  readonly lateMs: number | undefined
+  readonly hasBase: boolean
+  /** The cause for which the bucket or the last base fails. */
+  readonly failure: string | undefined
+  /** True if that has lasted for more than a moment. */
+  readonly isFailureLasting: boolean
+  readonly rivals: readonly string[]
+  /** Says which object was recently found missing. */
+  readonly fault: string | undefined
+  readonly unreadableFiles: ReadonlyMap<string, string>
+  readonly usersError: string | undefined
+  readonly keptBecause: string | undefined
+}
+
+type Problem = Omit<Finding, 'kind' | 'node'>
+
+export function diagnoseContinuous(node: string, status: ContinuousStatus): Finding[] {
+  return [findDelay, findRivals, findFault, findFiles, findUsers, findKept].flatMap((find) => {
+    const problem = find(status)
+    return problem ? { kind: 'backup', node, ...problem } : []
+  })
+}
+
+function findDelay(status: ContinuousStatus): Problem | undefined {
+  const { to, lateMs, failure } = status
+  const advice = 'Fix that. The node keeps trying, and catches up by itself.'
+  if (lateMs === undefined) {
+    if (!status.isFailureLasting) return undefined
+    return { urgency: 'later', says: `can’t check or renew its backup: ${failure}.`, advice }
+  }
+  const lacks = `has not backed up the writes of the last ${spanOf(lateMs)}`
+  if (failure !== undefined) return { urgency: 'now', says: `${lacks}: ${failure}.`, advice }
+  return {
+    urgency: 'later',
+    says: `${lacks}: it is still sending ${status.hasBase ? 'them' : 'all its data'} to ${to}.`,
+    advice: 'If this does not end, the line is too slow for the writes and files.',
+  }
+}
+
+function findRivals({ to, rivals }: ContinuousStatus): Problem | undefined {
+  if (rivals.length === 0) return undefined
+  return {
+    urgency: 'now',
+    says: `shares ${to} with another node, or with a copy of itself, which wrote ${counted(rivals.length, 'run')}: ${listed(rivals)}.`,
+    advice:
+      'Nothing is deleted there meanwhile, and a restore needs --run. Stop the wrong node, or give it another prefix. Once you are sure that you need none of its data, delete its folders in runs/.',
+  }
+}
+
+function findFault({ to, fault }: ContinuousStatus): Problem | undefined {
+  if (fault === undefined) return undefined
+  return {
+    urgency: 'later',
+    says: `has begun its backup in ${to} anew, since ${fault}.`,
+    advice:
+      'Earlier times may be lost. Check that nothing else deletes there, such as a lifecycle rule, and that the disk of a folder is mounted.',
+  }
+}
+
+function findFiles({ unreadableFiles }: ContinuousStatus): Problem | undefined {
+  const [first] = unreadableFiles
+  if (first === undefined) return undefined
+  return {
+    urgency: 'now',
+    says: `can’t back up ${counted(unreadableFiles.size, 'file')}, such as ${first[0]}: ${first[1]}.`,
+    advice: 'Check the disk, and upload a damaged file again. The node tries again each hour.',
+  }
+}
+
+function findUsers({ usersError }: ContinuousStatus): Problem | undefined {
+  if (usersError === undefined) return undefined
+  return {
+    urgency: 'later',
+    says: `can’t back up its users: ${usersError}.`,
+    advice: 'Repair the file. The node then sends it at once.',
+  }
+}
+
+function findKept({ to, keptBecause }: ContinuousStatus): Problem | undefined {
+  if (keptBecause === undefined) return undefined
+  return {
+    urgency: 'later',
+    says: `has not removed its old data from ${to}: ${keptBecause}.`,
+    advice: 'Fix that. The node tries again after its next base, as by skerry backup --now.',
+  }
+}
