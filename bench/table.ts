@@ -15,6 +15,7 @@ import { writeDataSet } from './lib/data-set.ts'
 import { startNode } from './lib/node.ts'
 import { isInstalled, pathOf } from './lib/program.ts'
 import { catchUp } from './table/catch-up.ts'
+import { continuousBackup } from './table/continuous-backup.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
 import { besideCouchDb } from './table/couchdb.ts'
 import { crowd } from './table/crowd.ts'
@@ -48,6 +49,7 @@ const QUESTIONS = {
   eventLog,
   socketWrites,
   storeWrites,
+  continuousBackup,
   transactions,
   requests,
   seenElsewhere,
