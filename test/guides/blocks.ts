@@ -55,6 +55,7 @@ export const RUN_ELSEWHERE = [
     'test/server/devices/recovery/recovery.long.test.ts',
   ],
   ['docs/operate/fleet-restore.md', 'recover --from', 'test/cli/recover.test.ts'],
+  ['docs/operate/backup.md', '--backup-to', 'test/features/backup/s3.long.test.ts'],
   ['docs/operate/backup.md', '--encrypt-to', 'test/cli/age.long.test.ts'],
   ['docs/operate/fleet.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
@@ -67,7 +68,6 @@ export const RUN_ELSEWHERE = [
 
 /** Blocks that no test runs as printed, and why. Their `skerry` commands are parsed all the same. */
 export const NOT_RUN = [
-  ['docs/operate/backup.md', 'rclone copy', 'needs rclone and a bucket'],
   ['README.md', 'npm run demo', 'installs packages; test/cli/demo.long.test.ts runs the demo'],
   ['docs/performance.md', 'npm run bench', 'measures for minutes'],
   ['docs/start.md', 'npm init', 'installs packages; .ci/smoke takes the same steps'],
