@@ -27,9 +27,10 @@ export function productionSettings(roles: object) {
     /^https:\/\/[a-z\d.-]+(:\d+)?$/,
   )
   const folder = setting('DATA_DIR', 'the folder for the data')
-  const dir = setting('BACKUP_DIR', 'a folder for the backups, on another disk')
+  const to = setting('BACKUP_TO', 's3://BUCKET/PREFIX, or a folder on another disk', /^(s3:\/)?\//)
+  const encryptTo = setting('BACKUP_KEY', 'the public key that age-keygen prints', /^age1/)
   const token = setting('SKERRY_TOKEN', "the operator's token: openssl rand -hex 32", /^\S{32,}$/)
-  const { HOST, PORT, BACKUP_EVERY, BACKUP_KEEP, BACKUP_KEY } = process.env
+  const { HOST, PORT, BACKUP_KEEP_FOR } = process.env
   const tokenFile = join(folder, 'tokens.json')
   writeTokenFile(tokenFile, roles, token)
   const options = {
@@ -39,12 +40,8 @@ export function productionSettings(roles: object) {
     data: join(folder, 'node'),
     tokenFile,
     logger: pino(),
-    backup: {
-      dir,
-      every: BACKUP_EVERY || '1d',
-      keep: Number(BACKUP_KEEP || 14),
-      encryptTo: BACKUP_KEY ? [BACKUP_KEY] : undefined,
-    },
+    // The node reads the AWS_* variables of a bucket itself.
+    backup: { to, encryptTo, keepFor: BACKUP_KEEP_FOR || '14d' },
   } satisfies ServerOptions
   return { url, options }
 }

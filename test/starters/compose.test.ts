@@ -12,8 +12,7 @@ test("the app's log goes to the journal, under the tag that the manual reads, an
   expect(caddy).toContain('logging:\n      driver: local')
 })
 
-test('the key for a restore goes into a folder that the container sees, and not beside the backups', () => {
-  const [, folder] = /KEY_FILE "\$(\w+)\//.exec(manual)!
-  expect(folder).not.toBe('BACKUP_DIR')
+test('the key for a restore goes into a folder that the container sees', () => {
+  const [, folder] = /--identity "\$(\w+)\//.exec(manual)!
   expect(read('starters/shared/compose.yaml')).toContain(`- \${${folder}:?}:\${${folder}:?}`)
 })

@@ -7,35 +7,37 @@ import { promisify } from 'node:util'
 import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { containing } from '../server/logbook.ts'
+import { whyNoS3 } from '../support/s3-server.ts'
 import { ChatUser, PATIENCE } from './chat-user.ts'
-import { deploy, hasCaddy, RECOVERY, step } from './production.ts'
+import { deploy, hasCaddy, step } from './production.ts'
 import { signIn } from './project.ts'
 
 shareChromium()
 
 beforeEach((context) => {
-  const why = hasCaddy() ? whyNoChromium() : 'Caddy is not installed'
+  const why = hasCaddy() ? (whyNoChromium() ?? whyNoS3()) : 'Caddy is not installed'
   if (why !== undefined) context.skip(why)
 })
 
 const TIMEOUT = { timeout: 400_000 }
 const MESSAGES = '.message p'
+const RECOVERY = step('recover --devices')
 
 type App = Awaited<ReturnType<typeof deploy>>
 
 const openBrowser = () => Browser.open({ ignoreHTTPSErrors: true })
 
-/** Takes the manual's backup. The result stops the app, restores that backup, and starts it again. */
-async function backUp({ shell, start, stop, proxyLog }: App) {
-  const { stdout } = await shell(`${step('backup --now')}echo "$backup"`)
-  expect(stdout).toContain('All is well')
-  const folder = stdout.trim().split('\n').at(-1)!
+/** Checks the backup, and cuts the bucket off. The result kills the app, restores it, and starts it again. */
+async function backUp({ shell, start, stop, proxyLog, bucketLine }: App) {
+  expect((await shell(step('backup --now'))).stdout).toContain('All is well')
+  bucketLine.cut()
   return async () => {
-    await stop()
+    await stop('SIGKILL')
+    bucketLine.heal()
     // The open pages try to reconnect, each with its token.
     await expect.poll(proxyLog, PATIENCE).toContain('"status":502')
     expect(proxyLog()).not.toContain('bearer')
-    await shell(`backup=${folder}\n${step('skerry restore')}`)
+    await shell(step('skerry restore'))
     await start()
   }
 }
@@ -131,11 +133,13 @@ test(
     const tries = [1, 2, 3, 4, 5, 6].map((at) => tryPassword(app, '127.0.0.2', `10.0.0.${at}`))
     expect(await Promise.all(tries)).toContain(429)
     expect(await tryPassword(app, '127.0.0.3', '127.0.0.2')).toBe(401)
-    expect(app.log()).not.toMatch(/token=|verify-email|join=|"level":[45]0/)
+    expect(app.log()).not.toMatch(/token=|verify-email|join=|owner-secret/)
+    const warnings = app.log().match(/^.*"level":[45]0.*$/gm) ?? []
+    expect(warnings.filter((line) => !line.includes('s3://'))).toEqual([])
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
 
     const settings = readFileSync(`${app.cwd}/.env`, 'utf8').trim().split('\n')
-    for (const line of settings.filter((each) => !/^(PORT|SKERRY_URL)=/.test(each))) {
+    for (const line of settings.filter((each) => !/^(PORT|SKERRY_URL|AWS_\w+)=/.test(each))) {
       const [name] = line.split('=')
       const args = ['--env-file=.env', 'build/production.js']
       const options = { cwd: app.cwd, env: { [name!]: '' } }
@@ -144,13 +148,15 @@ test(
         stderr: expect.stringMatching(`^Set ${name} to `) as string,
       })
     }
-    for (const start of ['\uFEFF', '\uFEFF# Settings\r\n']) {
+    // A byte order mark hides a setting in the first line, and does no harm before a comment.
+    for (const [start, error] of [
+      ['\uFEFF', 'without a byte order mark'],
+      ['\uFEFF# Settings\r\n', 'Set SMTP_URL to'],
+    ] as const) {
       writeFileSync(`${app.cwd}/marked.env`, `${start}AUTH_SECRET=${'x'.repeat(32)}\r\n`)
       const args = ['--env-file=marked.env', 'build/production.js']
       const starting = promisify(execFile)(process.execPath, args, { cwd: app.cwd, env: {} })
-      await expect(starting).rejects.toMatchObject({
-        stderr: containing('without a byte order mark'),
-      })
+      await expect(starting).rejects.toMatchObject({ stderr: containing(error) })
     }
   },
 )

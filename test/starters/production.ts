@@ -1,14 +1,17 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { copyFileSync, writeFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { generate } from 'selfsigned'
 import { SMTPServer } from 'smtp-server'
 import { expect, onTestFinished } from 'vitest'
+import { LinkProxy } from '../../src/testing/proxy.ts'
 import { scratchDir } from '../cli/command.ts'
+import { createKeyPair } from '../features/backup/continuous.ts'
 import { read } from '../repo/sources.ts'
 import { freePort } from '../support/free-port.ts'
+import { BUCKET, S3Server } from '../support/s3-server.ts'
 import { type Mailbox, PATIENCE } from './chat-user.ts'
 import { background, newProject } from './project.ts'
 
@@ -16,12 +19,6 @@ const BLOCKS = Array.from(
   read('docs/operate/production.md').matchAll(/```bash\n(.*?)```/gs),
   ([, code]) => code!,
 )
-
-/** The recovery that the page links to, and the status that it then expects. */
-export const RECOVERY = [
-  ...read('docs/operate/backup.md').match(/^skerry recover --devices.*$/gm)!,
-  'skerry status',
-].join('\n')
 
 const CLI = 'node_modules/.bin/skerry'
 const VENDORED_CLI = 'node vendor/skerry/dist/src/cli/main.js'
@@ -58,9 +55,26 @@ async function mailServer() {
   return { url: `smtp://127.0.0.1:${port}`, mailbox }
 }
 
-/** Takes a new project through the manual's steps up to HTTPS, with a real Caddy and a real mail server. */
-export async function deploy(starter: string) {
+/** Starts an S3 server behind a line that a test can cut. */
+async function startBucket() {
+  const s3 = await S3Server.start()
+  onTestFinished(() => s3.stop())
+  const line = await LinkProxy.open(s3.environment().AWS_ENDPOINT_URL)
+  onTestFinished(() => line.close())
+  const variables = { ...s3.environment(), AWS_ENDPOINT_URL: line.url }
+  return { line, variables }
+}
+
+/**
+ * Takes a new project through the manual's steps up to HTTPS, with a real Caddy, mail server and S3 server.
+ * @param adapt changes the project in that folder before it is built
+ */
+export async function deploy(starter: string, adapt?: (cwd: string) => void) {
   const [cwd, disks, smtp] = [await newProject(starter), scratchDir(), await mailServer()]
+  adapt?.(cwd)
+  const bucket = await startBucket()
+  const { encryptTo, identity } = await createKeyPair()
+  copyFileSync(identity, `${cwd}/backup.key`)
   const [port, url] = [await freePort(), `https://localhost:${await freePort()}`]
   const bash = (code: string) =>
     promisify(execFile)('bash', ['-ec', `sudo() { "$@"; }\n${code}`], { cwd })
@@ -72,7 +86,11 @@ export async function deploy(starter: string) {
     step('cat > .env')
       .replace('https://app.example.com', url)
       .replace('/srv/app', `${disks}/data`)
-      .replace('/mnt/backup/app', `${disks}/backups`)
+      .replace('my-bucket', BUCKET)
+      .replace('age1...', encryptTo)
+      .replace(/^(AWS_\w+)=.*/gm, (_, name: keyof typeof bucket.variables) => {
+        return `${name}=${bucket.variables[name]}`
+      })
       .replace(/smtps:.*/, `${smtp.url}\nPORT=${port}\nSKERRY_URL=http://127.0.0.1:${port}`),
   )
   await shell(step('npm run build'))
@@ -101,7 +119,8 @@ export async function deploy(starter: string) {
   await start()
   return {
     ...{ cwd, url, shell, start, mailbox: smtp.mailbox, cert },
-    stop: () => app.kill('SIGTERM'),
+    bucketLine: bucket.line,
+    stop: (signal = 'SIGTERM') => app.kill(signal),
     proxyLog: caddy.output,
     log: () => logs.map((output) => output()).join(''),
   }
