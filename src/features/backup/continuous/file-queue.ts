@@ -1,8 +1,12 @@
 import { type Env, NS_PER_MS } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { FileCopy } from './catalog.ts'
+import { findEarliest } from './earliest.ts'
 import type { FileAlias } from './lineage.ts'
 import { nameFile } from './names.ts'
+
+/** One at a time would be bound by the bucket's latency. Each takes a few times the size of a part in memory. */
+const PARALLEL_FILES = 4
 
 /** The files of a node, by their hashes. */
 export interface FileSource {
@@ -30,7 +34,8 @@ export class FileQueue {
   #stored: Set<string> | undefined
   /** The time since which each file waits. */
   readonly #due = new Map<string, number>()
-  #current: { readonly file: string; readonly sinceMs: number } | undefined
+  /** The same for the files that are under way. */
+  readonly #sending = new Map<string, number>()
   #unlistedSinceMs: number | undefined
 
   /** @param sinceMs the time from which the bucket may lack files */
@@ -41,18 +46,19 @@ export class FileQueue {
 
   /** The time since which the bucket lacks a file. */
   get sinceMs(): number | undefined {
-    return this.#unlistedSinceMs ?? this.#current?.sinceMs ?? this.#due.values().next().value
+    const [next] = this.#due.values()
+    return this.#unlistedSinceMs ?? findEarliest(next, ...this.#sending.values())
   }
 
   get isSending(): boolean {
-    return this.#current !== undefined
+    return this.#sending.size > 0
   }
 
   /** Sends a file, if the node has it and the bucket does not. */
   add(file: string, sinceMs = this.#nowMs): void {
     if (this.#due.has(file) || this.#stored?.has(this.#parts.alias(file))) return
     this.#due.set(file, sinceMs)
-    if (this.#stored && !this.#current) void this.#sendAll()
+    this.#sendNext()
   }
 
   /**
@@ -92,18 +98,25 @@ export class FileQueue {
     return Number(this.#parts.env.now() / NS_PER_MS)
   }
 
-  async #sendAll(): Promise<void> {
-    for (const [file, sinceMs] of this.#due) {
+  #sendNext(): void {
+    for (const [file, sinceMs] of this.#stored ? this.#due : []) {
+      if (this.#sending.size === PARALLEL_FILES) return
+      // Its turn comes again, since the running try may have looked for it before it arrived.
+      if (this.#sending.has(file)) continue
       this.#due.delete(file)
-      this.#current = { file, sinceMs }
-      try {
-        await this.#send(file)
-      } catch (error) {
-        if (this.#parts.signal.aborted) return
-        this.unreadable.set(file, messageOf(error))
-      }
+      this.#sending.set(file, sinceMs)
+      void this.#finish(file)
     }
-    this.#current = undefined
+  }
+
+  async #finish(file: string): Promise<void> {
+    const { signal } = this.#parts
+    await this.#send(file).catch((error: unknown) => {
+      if (!signal.aborted) this.unreadable.set(file, messageOf(error))
+    })
+    if (signal.aborted) return
+    this.#sending.delete(file)
+    this.#sendNext()
     this.#parts.changed()
   }
 

@@ -12,6 +12,7 @@ import type { Bucket } from './bucket.ts'
 import { Catalog, FORMAT, type Header, type LogEnd, type Manifest, type Run } from './catalog.ts'
 import { Chain } from './chain.ts'
 import { type Codec, cutIntoParts, encodeJson, encodeObject, PART_BYTES } from './content.ts'
+import { findEarliest } from './earliest.ts'
 import { FileQueue, type FileSource } from './file-queue.ts'
 import { createFileAlias, type Lineage, packLineage, unpackLineage } from './lineage.ts'
 import * as names from './names.ts'
@@ -365,9 +366,4 @@ async function countAncestors(catalog: Catalog, runs: readonly Run[], lineage: L
     ancestors[id] = segments ?? (last ? last.number + 1 : 0)
   }
   return ancestors
-}
-
-export function findEarliest(...times: (number | undefined)[]): number | undefined {
-  const known = times.filter((time) => time !== undefined)
-  return known.length > 0 ? Math.min(...known) : undefined
 }

@@ -3,8 +3,9 @@ import { type CancelTimer, NS_PER_MS } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import { type Changes, MAX_CHANGED_BYTES, type Positions } from '../../../store/backup/changes.ts'
 import type { LogEnd, Manifest } from './catalog.ts'
+import { findEarliest } from './earliest.ts'
 import { type Failure, Retries } from './retries.ts'
-import { type BackupParts, findEarliest, RunWriter } from './run-writer.ts'
+import { type BackupParts, RunWriter } from './run-writer.ts'
 import type { SegmentLog, Users } from './segment-log.ts'
 
 /** Changes of this size are cut without a wait. */
