@@ -47,6 +47,7 @@ export const RUN_ELSEWHERE = [
   ['docs/features/postgres.md', 'SELECT store', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--postgres-replace', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],
+  ['docs/features/postgres.md', '/mnt/archive', 'test/features/postgres/archive.long.test.ts'],
   ['docs/features/redis.md', 'ACL SETUSER', 'test/cluster/redis/connection.long.test.ts'],
   ['docs/sync.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   [
