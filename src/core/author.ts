@@ -18,9 +18,8 @@ export function withAuthor<T extends object>(
 ): T & Author {
   const { by } = author
   const via = relayingNode(author)
-  // Avoid a spread with a new property. On Node 20, it gives each copy its own hidden class, which is slow and large.
-  const named = by === undefined ? target : Object.assign({}, target, { by })
-  return via === undefined ? named : Object.assign({}, named, { via })
+  const named = by === undefined ? target : { ...target, by }
+  return via === undefined ? named : { ...named, via }
 }
 
 /** Returns the `via` of a write, unless that only marks a patch which a function has made on its own node. */
