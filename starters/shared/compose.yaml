@@ -8,8 +8,9 @@ services:
     # The same paths inside and outside, so that commands work in both places.
     volumes:
       - ${DATA_DIR:?}:${DATA_DIR:?}
-      # Add this line if BACKUP_TO is a folder:
+      # Add these lines for backups in folders:
       # - ${BACKUP_TO:?}:${BACKUP_TO:?}
+      # - ${BACKUP_DIR:?}:${BACKUP_DIR:?}
     # As the first process of a container, a command of skerry would ignore Ctrl+C.
     init: true
     restart: unless-stopped

@@ -27,10 +27,9 @@ export function productionSettings(roles: object) {
     /^https:\/\/[a-z\d.-]+(:\d+)?$/,
   )
   const folder = setting('DATA_DIR', 'the folder for the data')
-  const to = setting('BACKUP_TO', 's3://BUCKET/PREFIX, or a folder on another disk', /^(s3:\/)?\//)
-  const encryptTo = setting('BACKUP_KEY', 'the public key that age-keygen prints', /^age1/)
+  const backup = readBackupSettings()
   const token = setting('SKERRY_TOKEN', "the operator's token: openssl rand -hex 32", /^\S{32,}$/)
-  const { HOST, PORT, BACKUP_KEEP_FOR } = process.env
+  const { HOST, PORT } = process.env
   const tokenFile = join(folder, 'tokens.json')
   writeTokenFile(tokenFile, roles, token)
   const options = {
@@ -40,10 +39,27 @@ export function productionSettings(roles: object) {
     data: join(folder, 'node'),
     tokenFile,
     logger: pino(),
-    // The node reads the AWS_* variables of a bucket itself.
-    backup: { to, encryptTo, keepFor: BACKUP_KEEP_FOR || '14d' },
+    backup,
   } satisfies ServerOptions
   return { url, options }
+}
+
+/** The node reads the AWS_* variables of a bucket itself. */
+function readBackupSettings() {
+  const { BACKUP_TO, BACKUP_KEY, BACKUP_KEEP_FOR, BACKUP_DIR, BACKUP_EVERY, BACKUP_KEEP } =
+    process.env
+  if (BACKUP_TO || !BACKUP_DIR) {
+    setting('BACKUP_TO', 's3://BUCKET/PREFIX, or a folder on another disk', /^(s3:\/)?\//)
+    setting('BACKUP_KEY', 'the public key that age-keygen prints', /^age1/)
+  }
+  return {
+    to: BACKUP_TO || undefined,
+    keepFor: BACKUP_KEEP_FOR || undefined,
+    dir: BACKUP_DIR || undefined,
+    keep: BACKUP_KEEP ? Number(BACKUP_KEEP) : undefined,
+    every: BACKUP_EVERY || undefined,
+    encryptTo: BACKUP_KEY || undefined,
+  }
 }
 
 /** Puts this version's roles and the operator's token into the token file. Its users and other tokens stay. */
