@@ -100,6 +100,15 @@ test('beside a copy of itself, a node deletes nothing, and a restore does not ch
   expect(found).toEqual(new Set(['node', 'clone']))
 })
 
+test('a node that returns from another prefix is no rival of its own runs', async () => {
+  const node = await startSent()
+  for (const price of [1, 2]) await node.save('price', price)
+  await (await node.start({ to: scratchDir() })).save('price', 3)
+  await (await node.start()).sent()
+  expect(node.findings()).toBe('')
+  expect(await (await restoreFrom(node.to)).read('price')).toBe(3)
+})
+
 test('retention keeps each time within keepFor, with a file that only that time had', async () => {
   const node = await startSent({ keepFor: '2d', every: '100d' })
   const { state } = node.server

@@ -1,5 +1,6 @@
 import { type Bucket, mapInParallel } from './bucket.ts'
 import { readJson } from './content.ts'
+import type { Lineage } from './lineage.ts'
 import * as names from './names.ts'
 
 /** The version of a bucket's layout. */
@@ -19,8 +20,7 @@ export interface Header {
   readonly epoch: string
   /** The public keys of age to which the run is encrypted; empty if it is not. */
   readonly recipients: readonly string[]
-  /** The runs from which this one stems, each with the number of its segments when its successor began. */
-  readonly ancestors: Readonly<Record<string, number>>
+  readonly ancestors: Lineage['runs']
   /** Set if the run began with exactly the data at which that log ends, so that it needs no base of its own. */
   readonly continues?: LogEnd | undefined
 }
@@ -137,8 +137,9 @@ export class Catalog {
     const others = runs.filter(({ id }) => id !== own)
     const verdicts = await mapInParallel(others, async ({ id }) => {
       const segments = ancestors[id]
+      if (segments === undefined) return true
       // One segment may have been on its way when its writer ended.
-      return segments === undefined || (await this.listSegments(id, segments + 1)).length > 0
+      return segments !== null && (await this.listSegments(id, segments + 1)).length > 0
     })
     return others.filter((_, at) => verdicts[at])
   }

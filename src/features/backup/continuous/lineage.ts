@@ -6,8 +6,8 @@ export interface Lineage {
   /** The secret from which the aliases of files derive. */
   readonly fileKey: string
   /**
-   * The runs from which the store stems, each with the number of its segments when its successor began; null if it has
-   * no successor yet.
+   * The runs from which the store stems, each with the number of its segments when its successor began; null until a
+   * successor has seen it in the bucket.
    */
   readonly runs: Readonly<Record<string, number | null>>
 }

@@ -353,17 +353,18 @@ export class RunWriter {
   }
 }
 
-/** Completes a lineage with the number of segments that each run without a successor has now. */
+/** Completes a lineage with the number of segments that its uncounted runs have now, if the bucket has them. */
 async function countAncestors(catalog: Catalog, runs: readonly Run[], lineage: Lineage) {
-  const present = new Map(runs.map((run) => [run.id, run]))
+  const present = new Set(runs.map(({ id }) => id))
   const absent = Object.keys(lineage.runs).filter((id) => !present.has(id))
   const forgotten = new Set(absent.sort().slice(0, -ABSENT_RUNS_KEPT))
-  const ancestors: Record<string, number> = {}
-  for (const [id, segments] of Object.entries(lineage.runs)) {
-    if (forgotten.has(id)) continue
-    const run = present.get(id)
-    const last = segments === null && run ? await catalog.findLastSegment(run) : undefined
-    ancestors[id] = segments ?? (last ? last.number + 1 : 0)
+  const ancestors = Object.fromEntries(
+    Object.entries(lineage.runs).filter(([id]) => !forgotten.has(id)),
+  )
+  for (const run of runs) {
+    if (ancestors[run.id] !== null) continue
+    const last = await catalog.findLastSegment(run)
+    ancestors[run.id] = last ? last.number + 1 : 0
   }
   return ancestors
 }
