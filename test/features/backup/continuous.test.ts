@@ -1,5 +1,5 @@
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type BackupOptions, createServer, type ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -107,6 +107,24 @@ test('a node that returns from another prefix is no rival of its own runs', asyn
   await (await node.start()).sent()
   expect(node.findings()).toBe('')
   expect(await (await restoreFrom(node.to)).read('price')).toBe(3)
+})
+
+test('an empty folder, as some providers keep after a delete, is no run', async () => {
+  const node = await startSent({ keepFor: '1s' })
+  const [header] = node.objects(/run\.json$/)
+  await (await node.start({ keepFor: '1s' })).sent()
+  for (let bases = 0; bases < 2; bases++) {
+    node.clock.skip(10_000)
+    await node.takeBase()
+  }
+  expect(existsSync(header!)).toBe(false)
+  const ofRival = join(node.to, 'runs/000009-20270105T140400000Z-0123abcd')
+  for (const folder of [dirname(header!), ofRival])
+    mkdirSync(join(folder, 'log'), { recursive: true })
+  const { bases } = node
+  await (await node.start()).save('price', 1)
+  expect([node.findings(), node.bases]).toEqual(['', bases])
+  expect(await (await restoreFrom(node.to)).read('price')).toBe(1)
 })
 
 test('retention keeps each time within keepFor, with a file that only that time had', async () => {

@@ -84,16 +84,19 @@ export class Catalog {
       return value?.format === FORMAT ? value : undefined
     }
     const found = folders.flatMap((folder) => names.parseRunFolder(folder) ?? [])
-    const runs = await mapInParallel(found, async ({ id, startMs }): Promise<Run> => {
+    const runs = await mapInParallel(found, async ({ id, startMs }): Promise<Run | undefined> => {
       const all = await this.bucket.list(names.nameRunFolder(id))
       const headerName = names.nameHeader(id)
-      const header = all.includes(headerName) ? await read<Header>(headerName) : undefined
+      const hasHeader = all.includes(headerName)
+      const ofBases = all.filter((one) => one.includes('/base-'))
+      // Some providers list a folder for a while after its last object is deleted.
+      if (!hasHeader && ofBases.length === 0 && (await this.listSegments(id)).length === 0)
+        return undefined
+      const header = hasHeader ? await read<Header>(headerName) : undefined
       const bases: Base[] = []
       const unfinished: string[] = []
       const unreadable: string[] = []
-      for (const [name, objects] of names.groupObjects(
-        all.filter((one) => one.includes('/base-')),
-      )) {
+      for (const [name, objects] of names.groupObjects(ofBases)) {
         if (!objects.includes(names.nameManifest(name))) {
           unfinished.push(...objects)
           continue
@@ -106,7 +109,7 @@ export class Catalog {
       return { id, startMs, header, bases, unfinished, unreadable }
     })
     this.#known = known
-    return runs
+    return runs.filter((run) => run !== undefined)
   }
 
   async listSegments(run: string, from = 0): Promise<names.Segment[]> {
