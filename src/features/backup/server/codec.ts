@@ -13,7 +13,11 @@ const PIECE_BYTES = 256 * 1024
 
 /** Compresses an object with gzip, and then encrypts it. */
 export function createEncoder(encrypt: ByteTransform | undefined): Codec {
-  return async (bytes) => transform(await promisify(gzip)(bytes, COMPRESSION), encrypt)
+  return async (bytes) => {
+    // Copy the result. It is a view of at least 16 KiB, which each small segment would hold during an outage.
+    const compressed = new Uint8Array(await promisify(gzip)(bytes, COMPRESSION))
+    return transform(compressed, encrypt)
+  }
 }
 
 export function createDecoder(decrypt: ByteTransform | undefined): Codec {
