@@ -1,6 +1,6 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { readFileSync, rmSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, request } from 'node:http'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { mapInParallel } from '../../../src/features/backup/continuous/bucket.ts'
 import { S3Bucket } from '../../../src/features/backup/server/s3-bucket.ts'
@@ -91,6 +91,31 @@ test("the manual's two commands work", async () => {
     .toMatch(/has every write|"behindMs":0/)
   expect(await run(restoring!, s3.environment())).toMatchObject({ code: 0 })
   expect(readFileSync(`${cwd}/tokens.json`)).toEqual(readFileSync(tokenFile))
+})
+
+test('a restore outlasts a listing and a download that fail once', async () => {
+  const to = createAddress()
+  const flags = ['--data', scratchDir(), '--backup-to', to, '--backup-unencrypted']
+  const node = await serve(flags, s3.environment())
+  await node.post('jobs/1', await node.post('_skerry/files', 'a photo', 'image/jpeg'))
+  await node.sent()
+  const env = s3.environment()
+  const failing = new Set([/prefix=[^&]*files/, /\/log\//])
+  const busy = createServer(({ url, headers }, answer) => {
+    const due = [...failing].find((pattern) => pattern.test(url!))
+    if (due && failing.delete(due)) return void answer.writeHead(503).end()
+    request(env.AWS_ENDPOINT_URL + url!, { headers }, (real) =>
+      real.pipe(answer.writeHead(real.statusCode!)),
+    ).end()
+  })
+  const port = await freePort()
+  busy.listen(port, '127.0.0.1')
+  onTestFinished(() => void busy.close())
+  const restored = await restoreFrom(to, [], {
+    ...env,
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+  })
+  expect([restored.code, failing.size]).toEqual([0, 0])
 })
 
 test('a listing follows its pages, and a missing object is no error', async () => {

@@ -12,7 +12,7 @@ import { createDecoder } from './codec.ts'
 import { openBucket } from './open-bucket.ts'
 
 /** Of thousands of requests, some fail at any provider. These tries take about half a minute. */
-const GET_RETRIES = 7
+const READ_RETRIES = 7
 
 export interface ContinuousRestore extends RestoreChoice {
   /** The file with the secret key of an encrypted backup. */
@@ -37,7 +37,7 @@ export async function restoreContinuous<T>(
   const bucket = await openBucket(from)
   const abort = new AbortController()
   try {
-    const catalog = new Catalog(retryGets(bucket, abort.signal))
+    const catalog = new Catalog(retryReads(bucket, abort.signal))
     const plan = await planRestore(catalog, options)
     const attempt = async (base: Base) => {
       const decode = createDecoder(await openIdentity(options.identity, base.recipients))
@@ -57,21 +57,25 @@ async function openIdentity(identity: string | undefined, recipients: readonly s
   return (await import('../../../server/backup/age.ts')).decryptionBy(identity, recipients)
 }
 
-/** A listing is not repeated, so that a wrong key or address fails at once. */
-function retryGets(bucket: Bucket, signal: AbortSignal): Bucket {
+/** The first request is not repeated, so that a wrong key or address fails at once. */
+function retryReads(bucket: Bucket, signal: AbortSignal): Bucket {
+  let hasAnswered = false
+  async function retry<T>(read: () => Promise<T>): Promise<T> {
+    for (let retries = 0; ; retries++) {
+      try {
+        const result = await read()
+        hasAnswered = true
+        return result
+      } catch (error) {
+        if (!hasAnswered || retries === READ_RETRIES || signal.aborted) throw error
+        await sleep(machineEnv, backoffSpanMs(retries), signal)
+      }
+    }
+  }
   return {
     put: bucket.put.bind(bucket),
-    list: bucket.list.bind(bucket),
     delete: bucket.delete.bind(bucket),
-    async get(name) {
-      for (let retries = 0; ; retries++) {
-        try {
-          return await bucket.get(name)
-        } catch (error) {
-          if (retries === GET_RETRIES || signal.aborted) throw error
-          await sleep(machineEnv, backoffSpanMs(retries), signal)
-        }
-      }
-    },
+    get: (name) => retry(() => bucket.get(name)),
+    list: (folder, after) => retry(() => bucket.list(folder, after)),
   }
 }
