@@ -54,7 +54,15 @@ export async function planRestore(catalog: Catalog, choice: RestoreChoice): Prom
     throw skerryError('BACKUP_INVALID', why)
   }
   const seen = runs.map(({ id }) => id)
-  return { chain: follow(run), bases: listBases(run), atMs, seen, skipped }
+  const chain = follow(run)
+  return { chain, bases: await preferWhole(chain, listBases(run), atMs), atMs, seen, skipped }
+}
+
+/** An earlier base and its segments still have the records that were damaged on the node since. */
+async function preferWhole(chain: Chain, bases: Base[], atMs: number): Promise<Base[]> {
+  const whole = bases.find(({ damaged }) => damaged === 0)
+  if (!whole || whole === bases[0] || (await chain.follow(whole, atMs)).gap) return bases
+  return [whole, ...bases.filter((base) => base !== whole)]
 }
 
 async function chooseHead(catalog: Catalog, runs: readonly Run[], id: string | undefined) {
