@@ -27,14 +27,14 @@ class Phone {
   client!: Client
   network!: TabNetwork
   readonly #world: World
-  readonly #name: string
+  readonly #number: number
   readonly #shop: Shop
   readonly #browser: Browser
   #process: Process | undefined
 
-  constructor(world: World, name: string, shop: Shop, databases: Databases) {
+  constructor(world: World, number: number, shop: Shop, databases: Databases) {
     this.#world = world
-    this.#name = name
+    this.#number = number
     this.#shop = shop
     this.#browser = new Browser(world)
     this.databases = databases
@@ -43,11 +43,16 @@ class Phone {
 
   restart(): void {
     this.stop()
-    this.#world.note(`${this.#name} starts`)
-    const process = new Process(this.#world, this.#name)
+    const process = new Process(this.#world, `phone ${this.#number}`)
+    this.#world.note(`${process.name} starts`)
     const network = new TabNetwork(this.#world, process, this.#shop)
     this.#process = process
     this.network = network
+    const platform = this.#browser.platformOf(process, (url, request) =>
+      network.fetch(url, request),
+    )
+    // Copies that write in the same millisecond can get the same timestamp, as the manual says. So none do.
+    const nowMs = () => Math.floor(platform.nowMs() / MAX_PHONES) * MAX_PHONES + this.#number
     this.client = new Client(
       'shop:8800',
       {
@@ -56,7 +61,7 @@ class Phone {
         WebSocket: network.WebSocket,
         storage: (name) => this.databases.open(name, process),
       },
-      this.#browser.platformOf(process, (url, request) => network.fetch(url, request)),
+      { ...platform, nowMs },
     )
   }
 
@@ -79,7 +84,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
     { kind: 'set', path: STOCK, data: '{"left":0}', stamp: 1n },
   ])
 
-  const phones = [new Phone(world, 'phone 0', shop, new Databases(world, Infinity))]
+  const phones = [new Phone(world, 0, shop, new Databases(world, Infinity))]
   for (let step = 0; step < STEPS; step++) {
     const phone = random.pick(phones)
     for (let left = random.below(3); left > 0; left--) void journal.write(phone.client, () => TOKEN)
@@ -88,7 +93,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
     if (dice < 0.3) phone.restart()
     else if (dice < 0.4) shop.forbidden = random.pick(['sales/', undefined, undefined])
     else if (dice < 0.5 && phones.length < MAX_PHONES)
-      phones.push(new Phone(world, `phone ${phones.length}`, shop, phone.databases.copy()))
+      phones.push(new Phone(world, phones.length, shop, phone.databases.copy()))
     if (random.chance(0.4)) phone.network.cut(random.pick([0, 500, 10_000, 60_000]))
   }
 
