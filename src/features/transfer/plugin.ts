@@ -4,7 +4,6 @@ import { JSON_BODY, listOf, NDJSON, type Operation, ref } from '../../server/ope
 import { pulledKeys } from '../../server/options/keys.ts'
 import { skerryError } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
-import { costOf } from '../../state/writes/cost.ts'
 import type { SqlValue } from '../../store/sqlite/report.ts'
 
 export const operations: Record<string, Operation> = {
@@ -65,6 +64,7 @@ export const transfer: Plugin = {
     const { compareRoute } = await import('./server/compare.ts')
     const { validateRoute } = await import('./server/validate.ts')
     const { Imports } = await import('./parts.ts')
+    const { costOf } = await import('../../state/writes/cost.ts')
     const { runReport } = await import('../../store/sqlite/report.ts')
     const readOnly = pulledKeys(options.allKeys)
     const imports = new Imports(store, env)
