@@ -109,12 +109,14 @@ export const backupOptions = group('Backups', {
     kind: interval,
     text: 'The longest wait before a write is sent there.',
     into: 'backup.within',
+    needs: ['backupTo'],
     unset: `\`${DEFAULT_WITHIN}\``,
   },
   backupKeepFor: {
     kind: interval,
     text: 'How far back a restore from there reaches.',
     into: 'backup.keepFor',
+    needs: ['backupTo'],
     unset: `\`${DEFAULT_KEEP_FOR}\``,
   },
   backupDir: {
@@ -137,12 +139,14 @@ export const backupOptions = group('Backups', {
     kind: timeZone,
     text: 'The time zone of that time, such as `Europe/Oslo`.',
     into: 'backup.timeZone',
+    needs: ['backupAt'],
     unset: "the machine's",
   },
   backupKeep: {
     kind: keep,
     text: 'The number of dated backups that stay.',
     into: 'backup.keep',
+    needs: ['backupDir'],
     unset: `${DEFAULT_KEEP}`,
   },
   backupEncryptTo: {
