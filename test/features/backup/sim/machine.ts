@@ -137,7 +137,8 @@ export class Machine {
     this.kill()
   }
 
-  async write(): Promise<void> {
+  /** @param mustChange true rules out deletes, which may find nothing */
+  async write(mustChange = false): Promise<void> {
     const { store, events } = this.running!
     const { random } = this.#site.world
     const path = `things/${random.below(12)}`
@@ -151,7 +152,7 @@ export class Machine {
       () => events.write([{ key: path, value: pack(text) }]),
       () => events.write([{ key: path }]),
     ]
-    await this.#acknowledge(random.pick<() => Promise<unknown>>(steps))
+    await this.#acknowledge(mustChange ? steps[0]! : random.pick<() => Promise<unknown>>(steps))
   }
 
   async attachFile(): Promise<void> {

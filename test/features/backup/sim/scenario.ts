@@ -176,7 +176,7 @@ class Weeks {
     const [folder] = (await bucket.list('runs/')).filter((name) => !before.has(name))
     const kept = [...bucket.objects.keys()]
     for (let step = 0; step < 3; step++) {
-      for (const machine of [this.#node, clone]) await machine.write()
+      for (const machine of [this.#node, clone]) await machine.write(true)
       await this.#world.run(10_000)
     }
     await this.#world.run(DAY_MS + HOUR_MS)
