@@ -65,6 +65,16 @@ test('a start takes a new base if 0.8.0 has written to the data in between', asy
   expect(await (await restoreFrom(node.to)).read('between')).toBe(1)
 })
 
+test('a node without data does not start if its backup cannot be listed', async () => {
+  const to = scratchDir()
+  writeFileSync(join(to, 'runs'), '')
+  const data = join(scratchDir(), 'unmounted')
+  await expect(createServer({ data, backup: { to } })).rejects.toMatchObject({
+    code: 'SKERRY_EMPTY_START_UNCHECKED',
+  })
+  expect(existsSync(data)).toBe(false)
+})
+
 test('a node without data does not start beside its backup', async () => {
   const node = await startSent()
   await node.server.close()
