@@ -46,10 +46,13 @@ export class AttachedFiles {
     this.#isWhole.set(file, hash === file)
   }
 
+  /** The files that the node should have. */
+  get expected(): string[] {
+    return [...this.#expectedPaths.keys()]
+  }
+
   get faulty(): FaultyFile[] {
-    // The writer of a claim has yet to send its file.
-    const lost = this.#lost.filter(([file, path]) => !this.#claimed.has(`${file} ${path}`))
-    const paths = new Map([...lost, ...this.#paths])
+    const paths = this.#expectedPaths
     const damaged = [...this.#isWhole].filter(([, isWhole]) => !isWhole).map(([file]) => file)
     const missing = [...paths.keys()].filter((file) => !this.#isWhole.has(file))
     return [...damaged, ...missing].map((file) => ({
@@ -57,6 +60,12 @@ export class AttachedFiles {
       fault: this.#isWhole.has(file) ? 'damaged' : 'missing',
       ...(paths.has(file) && { path: paths.get(file) }),
     }))
+  }
+
+  get #expectedPaths(): Map<string, string> {
+    // The writer of a claim has yet to send its file.
+    const lost = this.#lost.filter(([file, path]) => !this.#claimed.has(`${file} ${path}`))
+    return new Map([...lost, ...this.#paths])
   }
 }
 

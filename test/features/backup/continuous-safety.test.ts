@@ -58,3 +58,18 @@ test('a record that is damaged on the node stays in its backup, and is restored'
   expect(await state.get('invoice')).toMatchObject({ data: 'two hundred' })
   expect(await state.get('later')).toMatchObject({ data: 1 })
 })
+
+test('a file that the node has lost stays in its backup, and is restored', async () => {
+  const node = await (await new SendingNode().start({ keepFor: '1s' })).sent()
+  const photo = await node.server.putFile(new Blob(['a photo']))
+  await node.save('job', { photo })
+  rmSync(join(node.data, 'files', photo.$file))
+  for (let bases = 0; bases < 3; bases++) {
+    node.clock.skip(HOUR_MS)
+    await node.takeBase()
+  }
+
+  const restored = await restoreFrom(node.to)
+  expect(restored.code).toBe(0)
+  expect(readFileSync(join(restored.data, 'files', photo.$file), 'utf8')).toBe('a photo')
+})

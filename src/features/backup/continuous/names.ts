@@ -4,7 +4,7 @@ import { type Env, randomId } from '../../../core/env.ts'
 //
 //   runs/RUN/run.json                    the header
 //   runs/RUN/base-NUMBER-TIME.PART       a base, which began before the segment NUMBER
-//   runs/RUN/base-NUMBER-TIME.files      the files that the node had then
+//   runs/RUN/base-NUMBER-TIME.files      the files that the node had then, or should have had
 //   runs/RUN/base-NUMBER-TIME.json       its manifest, which comes last
 //   runs/RUN/log/NUMBER-TIME             a segment, with the time of its last commit
 //   files/ALIAS-TIME.PART                a file, with the time at which it was sent

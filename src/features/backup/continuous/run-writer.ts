@@ -3,6 +3,8 @@ import { type Env, NS_PER_MS, randomId } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import { sleep } from '../../../core/sleep.ts'
 import { backoffSpanMs } from '../../../core/backoff.ts'
+import { AttachedFiles } from '../../../store/backup/attached.ts'
+import { STORE } from '../../../store/backup/copy.ts'
 import { passVerified } from '../../../store/backup/reader.ts'
 import type { Crc32 } from '../../../store/disk/checksum.ts'
 import { readMetadata } from '../../../store/reading.ts'
@@ -14,7 +16,13 @@ import { Chain } from './chain.ts'
 import { type Codec, cutIntoParts, encodeJson, encodeObject, PART_BYTES } from './content.ts'
 import { findEarliest } from './earliest.ts'
 import { FileQueue, type FileSource } from './file-queue.ts'
-import { createFileAlias, type Lineage, packLineage, unpackLineage } from './lineage.ts'
+import {
+  createFileAlias,
+  type FileAlias,
+  type Lineage,
+  packLineage,
+  unpackLineage,
+} from './lineage.ts'
 import * as names from './names.ts'
 import { removeExpired, removeUnfinished } from './retention.ts'
 import type { Retries } from './retries.ts'
@@ -85,6 +93,7 @@ export class RunWriter {
   readonly #host: RunHost
   readonly #id: string
   readonly #lineage: Lineage
+  readonly #alias: FileAlias
   readonly #abort = new AbortController()
   /** Ends the bases and checks, but not the segments and files. */
   readonly #abortUpkeep = new AbortController()
@@ -116,6 +125,7 @@ export class RunWriter {
     this.#parts = parts
     this.#host = host
     this.#lineage = stored ?? { fileKey: randomId(env) + randomId(env), runs: {} }
+    this.#alias = createFileAlias(env, this.#lineage, recipients)
     this.#id = names.createRunId(env, Object.keys(this.#lineage.runs), this.#nowMs)
     this.#unprotectedSinceMs = sinceMs
     this.#continues = continues
@@ -124,7 +134,7 @@ export class RunWriter {
     this.files = new FileQueue(
       {
         ...{ env, source: files, signal: this.#abort.signal, changed: () => host.changed() },
-        alias: createFileAlias(env, this.#lineage, recipients),
+        alias: this.#alias,
         send: (name, bytes) => this.#putParts(this.#bucket, name, bytes),
       },
       sinceMs,
@@ -300,13 +310,17 @@ export class RunWriter {
     const decided = this.#parts.readDecided()
     let records = 0
     let damaged = 0
-    const bytes = passVerified(this.#parts.readBase(), crc32, ([, items, missing]) => {
+    const attached = new AttachedFiles()
+    const bytes = passVerified(this.#parts.readBase(), crc32, ([part, items, missing]) => {
       this.#abortUpkeep.signal.throwIfAborted()
       records += items.length
       damaged += missing.length
+      if (part === STORE) for (const [key, value] of items) attached.record(key, value)
     })
     await this.#putParts(bucket, name, bytes)
-    await bucket.put(names.nameFileList(name), encodeJson(aliases))
+    // If the node has lost a file that an entry refers to, the bucket has the last copy.
+    const listed = new Set([...aliases, ...attached.expected.map(this.#alias)])
+    await bucket.put(names.nameFileList(name), encodeJson([...listed]))
     this.#abortUpkeep.signal.throwIfAborted()
     // The databases were read at different times. The last values of all keys that changed meanwhile make up for that.
     const last = this.#host.cutForBase()
