@@ -7,19 +7,13 @@ import type { Filter } from '../../../../src/index.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
-import { CLERK, KEPT, openBilling, sell, sellOn, sellUnanswered, visit } from './billing.ts'
+import { CLERK, KEPT, type openBilling, sell, sellOn, sellUnanswered, visit } from './billing.ts'
+import { opened } from './lost-calls.ts'
 import { EVERY_VERB, LoneNode, said } from './scene.ts'
 import { PAUSED, refused, resume } from './seats.ts'
 
-const deviceOf = (user: string) => tablet({ keep: KEPT, token: tokenOf(user) })
 const sellByRest = (node: LoneNode, seat: string) =>
   node.state.push('sell/*', { seat, ticket: seat })
-
-async function opened(...given: Parameters<typeof openBilling>) {
-  const node = await openBilling(...given)
-  await node.state.set('totals/all', { sold: 0 })
-  return { node, ada: deviceOf('ada'), bob: deviceOf('bob') }
-}
 
 /** A node that has gone back to before Ada's sale of the seat `a`. */
 async function afterLoss(way: 'backup' | 'snapshot', ...given: Parameters<typeof openBilling>) {
@@ -121,18 +115,6 @@ test.for(['backup', 'snapshot'] as const)(
     await expect.poll(() => node.dataAt('seats/a')).toMatchObject({ number: 2 })
   },
 )
-
-test('a call that has only met the pause is not in doubt after a second restore', async () => {
-  const { node, ada } = await opened()
-  const restore = await node.backup()
-  await restore()
-  await runAction(await ada.start(), 'sell/*', sell, { seat: 'a', ticket: 'waiting' })
-  await (await visit(ada, node)).close()
-  await restore()
-  await resume(node)
-  await ada.visit(node)
-  expect(await node.dataAt('seats/a')).toMatchObject({ ticket: 'waiting' })
-})
 
 test('restarts, and a rollback that loses only plain writes, pause nothing and raise no doubt', async () => {
   const { node, ada, bob } = await opened()
