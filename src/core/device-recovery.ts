@@ -1,5 +1,5 @@
 import type { UnseenDevices } from './devices.ts'
-import { counted } from './fleet/format.ts'
+import { counted, formatTime } from './fleet/format.ts'
 
 // What `skerry recover --devices` reports to the operator.
 
@@ -42,9 +42,7 @@ export interface MissingDecisions {
 }
 
 export function describeMissing({ count, sinceMs, untilMs }: MissingDecisions): string {
-  // eslint-disable-next-line no-restricted-globals -- It converts a given time, and reads nothing from the machine.
-  const format = (ms: number) => new Date(ms).toISOString()
-  const period = `${sinceMs ? `after ${format(sinceMs)} and ` : ''}up to ${format(untilMs)}`
+  const period = `${sinceMs ? `after ${formatTime(sinceMs)} and ` : ''}up to ${formatTime(untilMs)}`
   return `At least ${counted(count, 'lost call or transaction has', 'lost calls or transactions have')} not returned whole (made ${period}).`
 }
 

@@ -51,7 +51,7 @@ export function addRestore(program: Command): void {
     )
     .option(
       '--at <time>',
-      'of a continuous backup: the state at a time such as 2026-01-31T18:00, or 2h ago',
+      'of a continuous backup: the state at a time such as 2026-01-31T18:00, or an age such as 2h',
     )
     .option(
       '--run <id>',

@@ -21,6 +21,12 @@ export function spanOf(ms: number, parts = 2): string {
   return found.slice(0, parts).join(' ') || '0 s'
 }
 
+/** Formats a time in UTC: `0` → `1970-01-01T00:00:00.000Z`. */
+export function formatTime(ms: number): string {
+  // eslint-disable-next-line no-restricted-globals -- It converts a given time, and reads no clock.
+  return new Date(ms).toISOString()
+}
+
 /** Groups the digits of a number: `1204` → `1,204`. */
 export function countOf(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',')

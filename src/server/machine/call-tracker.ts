@@ -7,8 +7,8 @@ let lastId = 0
 
 /**
  * Finds a waiting call by its name in V8's async stack trace, which costs nothing until it is read. `AsyncLocalStorage`
- * can't tell whether a caller waits. The trace ends at a plain callback,
- * and at a promise with several listeners. `consumer-stop.test.ts` shows whether a version of Node still allows this.
+ * can't tell whether a caller waits. The trace ends at a plain callback, and at a promise with several listeners.
+ * `consumer-stop.test.ts` shows whether a version of Node still allows this.
  */
 export function newCallTracker(): CallTracker {
   const name = `trackedCall${++lastId}`

@@ -14,7 +14,7 @@ export interface Bucket {
 }
 
 /** The most requests that one task has under way. */
-export const PARALLEL_REQUESTS = 8
+const PARALLEL_REQUESTS = 8
 
 /** Yields the results of `work` in the order of the items, and works on the next few meanwhile. */
 export async function* prefetch<Item, Result>(

@@ -7,9 +7,8 @@ interface Link {
   readonly segments: number
 }
 
-/** A base, and the segments that follow it without a gap. */
+/** The segments that follow a base without a gap. */
 export interface Replay {
-  readonly base: Base
   readonly segments: readonly Segment[]
   /** Set if they end at a gap: says which segment is missing. */
   readonly gap?: string
@@ -55,16 +54,16 @@ export class Chain {
         if (next >= count) break
         hasLater = segment.number !== next
         if (hasLater) break
-        if (next >= least && segment.lastCommitMs > atMs) return { base, segments }
+        if (next >= least && segment.lastCommitMs > atMs) return { segments }
         segments.push(segment)
         next++
       }
       if (!hasLater && next >= (count === Infinity ? least : count)) continue
       // Each segment has a time of its own, so the missing one is after that time.
-      if (next >= least && segments.at(-1)?.lastCommitMs === atMs) return { base, segments }
-      return { base, segments, gap: `the segment ${next} of the run ${run.id} is missing` }
+      if (next >= least && segments.at(-1)?.lastCommitMs === atMs) return { segments }
+      return { segments, gap: `the segment ${next} of the run ${run.id} is missing` }
     }
-    return { base, segments }
+    return { segments }
   }
 
   /** Says what keeps a restore from reaching the end of the chain from its newest base; undefined if nothing does. */

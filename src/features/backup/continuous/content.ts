@@ -1,5 +1,6 @@
 import { pack, type Packable, readBytes, readTuple, unpack } from '../../../core/codec.ts'
 import { messageOf, SkerryError } from '../../../core/errors.ts'
+import { concatenated } from '../../../core/merge/merge.ts'
 import { type Bucket, prefetch } from './bucket.ts'
 import { namePart } from './names.ts'
 
@@ -46,26 +47,18 @@ export async function* cutIntoParts(
   bytes: AsyncIterable<Uint8Array>,
   partBytes: number,
 ): AsyncGenerator<[name: string, content: Uint8Array]> {
-  let pieces: Uint8Array[] = []
+  const pieces: Uint8Array[] = []
   let length = 0
   let number = 0
-  const join = () => {
-    const part = new Uint8Array(length)
-    let at = 0
-    for (const piece of pieces) {
-      part.set(piece, at)
-      at += piece.length
-    }
-    pieces = []
-    length = 0
-    return part
-  }
   for await (const piece of bytes) {
-    if (length >= partBytes) yield [namePart(whole, number++, false), join()]
+    if (length >= partBytes) {
+      yield [namePart(whole, number++, false), concatenated(pieces.splice(0))]
+      length = 0
+    }
     pieces.push(piece)
     length += piece.length
   }
-  yield [namePart(whole, number, true), join()]
+  yield [namePart(whole, number, true), concatenated(pieces.splice(0))]
 }
 
 export function encodeJson(value: unknown): Uint8Array {

@@ -24,8 +24,8 @@ export function unpackLineage(bytes: Uint8Array): Lineage {
 export type FileAlias = (file: string) => string
 
 /**
- * An alias does not show whether the bucket has a known file. It changes with the recipients, so that new ones get
- * their own copy.
+ * Names files by a keyed hash, so that someone who can list the bucket can't tell whether it has a file that they
+ * know. The names change with the recipients, so that each file is sent again, encrypted for the new ones.
  */
 export function createFileAlias(
   { hash }: Pick<Env, 'hash'>,

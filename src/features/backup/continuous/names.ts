@@ -1,4 +1,5 @@
 import { type Env, randomId } from '../../../core/env.ts'
+import { formatTime } from '../../../core/fleet/format.ts'
 
 // The names of a bucket's objects. They are stored, so they never change. Times are Unix milliseconds.
 //
@@ -23,9 +24,6 @@ export interface Segment {
 }
 
 const pad = (number: number) => String(number).padStart(10, '0')
-
-// eslint-disable-next-line no-restricted-globals -- it reads no clock
-export const formatTime = (ms: number) => new Date(ms).toISOString()
 
 /** Makes the id of a run. It sorts after those of its ancestors, whatever the clock says. */
 export function createRunId(env: Env, ancestors: readonly string[], startMs: number): string {

@@ -1,8 +1,9 @@
 import { skerryError } from '../../../core/errors.ts'
+import { formatTime } from '../../../core/fleet/format.ts'
 import { mapInParallel } from './bucket.ts'
 import type { Base, Catalog, Run } from './catalog.ts'
 import { Chain } from './chain.ts'
-import { formatTime, type Segment } from './names.ts'
+import type { Segment } from './names.ts'
 
 export interface RestoreChoice {
   /** Restores the last state up to this time. Default: the newest. */

@@ -162,8 +162,8 @@ export class RunWriter {
     return { run: this.#id, segments: this.log!.length }
   }
 
-  /** Resolves once the upkeep has been stopped. */
-  async play(): Promise<void> {
+  /** Announces the run, and then takes bases and checks the bucket until the upkeep is stopped. */
+  async maintain(): Promise<void> {
     const { signal } = this.#abortUpkeep
     try {
       await this.#host.retries.run(signal, () => this.#announce())

@@ -91,10 +91,7 @@ export class SegmentLog {
       this.#queue.shift()
       this.queuedBytes -= next.bytes
       next.sent.resolve()
-      // The listener may append, which would start a second loop on an empty queue.
-      const isLast = this.#queue.length === 0
       this.#parts.sent()
-      if (isLast) return
     }
   }
 }

@@ -196,7 +196,7 @@ export class Sender {
       const start = { sinceMs, continues: isContinued ? continues : undefined }
       const run = (this.#run = new RunWriter(this.#parts, host, lineage, start))
       this.#sinceMs = undefined
-      run.play().catch((error: unknown) => this.#replaceBrokenRun(messageOf(error)))
+      run.maintain().catch((error: unknown) => this.#replaceBrokenRun(messageOf(error)))
       this.#committed()
     }
     // Only the end of the sender rejects.

@@ -23,6 +23,7 @@ import { type Mark, Sender } from '../continuous/sender.ts'
 import { ChangedUsers } from './changed-users.ts'
 import { createEncoder } from './codec.ts'
 import { diagnoseContinuous, GRACE_MS } from './continuous-findings.ts'
+import { FindingsLog } from './findings-log.ts'
 import { readMark, writeMark } from './mark-file.ts'
 import { openBucket, type OpenedBucket } from './open-bucket.ts'
 import { type BackupOptions, DEFAULT_KEEP_FOR, DEFAULT_WITHIN } from './table.ts'
@@ -53,7 +54,7 @@ export class ContinuousBackup {
   #sender: Sender | undefined
   #loggedFailure: { readonly cause: string; readonly atMs: number } | undefined
   #hasMarkFailed = false
-  #loggedAdvice: readonly string[] = []
+  readonly #findingsLog: FindingsLog
 
   /** @throws SKERRY_OPTION_INVALID */
   static async open(context: NodeContext, options: ContinuousOptions): Promise<ContinuousBackup> {
@@ -66,6 +67,7 @@ export class ContinuousBackup {
     this.#context = context
     this.#options = options
     this.#bucket = bucket
+    this.#findingsLog = new FindingsLog(context.options.logger)
     if (tokenFile && options.withUsers !== false) this.#users = new ChangedUsers(tokenFile)
     this.#withinMs = durationMs(options.within ?? DEFAULT_WITHIN)
     this.#openedMs = this.#nowMs
@@ -188,7 +190,7 @@ export class ContinuousBackup {
       const haveUsersChanged = await this.#users?.haveChanged()
       if (signal.aborted) return
       if (haveUsersChanged) sender.sendUsers()
-      this.#logNewFindings()
+      this.#findingsLog.update(this.findings)
     }
   }
 
@@ -209,14 +211,6 @@ export class ContinuousBackup {
     if (last?.cause === cause && env.monotonicMs() - last.atMs < LOG_AGAIN_MS) return
     this.#loggedFailure = { cause, atMs: env.monotonicMs() }
     warnOperator(options.logger, {}, `the backup has to try again: ${cause}`)
-  }
-
-  #logNewFindings(): void {
-    const { findings } = this
-    for (const { says, advice } of findings)
-      if (!this.#loggedAdvice.includes(advice))
-        warnOperator(this.#context.options.logger, {}, `this node ${says} ${advice}`)
-    this.#loggedAdvice = findings.map(({ advice }) => advice)
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { counted, listed, spanOf } from '../../../core/fleet/format.ts'
+import type { Problem } from './findings.ts'
 
 /** The time beyond `within` for which the bucket may be behind or fail without a finding. */
 export const GRACE_MS = 18_000
@@ -20,8 +21,6 @@ export interface ContinuousStatus {
   readonly usersError: string | undefined
   readonly keptBecause: string | undefined
 }
-
-type Problem = Omit<Finding, 'kind' | 'node'>
 
 export function diagnoseContinuous(node: string, status: ContinuousStatus): Finding[] {
   return [findDelay, findRivals, findFault, findFiles, findUsers, findKept].flatMap((find) => {

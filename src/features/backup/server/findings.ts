@@ -16,7 +16,7 @@ export interface ScheduleStatus {
   readonly missingNotice: string | undefined
 }
 
-type Problem = Omit<Finding, 'kind' | 'node'>
+export type Problem = Omit<Finding, 'kind' | 'node'>
 
 export function findingsOf(node: string, status: ScheduleStatus): Finding[] {
   return [emptyStart(status), missing(status), stopped(status), incomplete(status)].flatMap(

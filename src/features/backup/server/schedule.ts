@@ -7,7 +7,7 @@ import { StoreKeys } from '../../../server/devices/recovery/keys.ts'
 import type { Witnesses } from '../../../server/devices/recovery/witnesses.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { TimeBudget } from '../../../server/http/budget.ts'
-import { warnOperator } from '../../../server/log.ts'
+import { FindingsLog } from './findings-log.ts'
 import { findingsOf } from './findings.ts'
 import { lastBackupMs, recordBackup } from '../../../server/backup/last.ts'
 import { MissingBackups } from './missing.ts'
@@ -54,13 +54,14 @@ export class BackupSchedule {
   #wereMissing = false
   #last: Taken | undefined
   #failure: { cause: string; retries: number } | undefined
-  #logged: readonly string[] = []
+  readonly #findingsLog: FindingsLog
 
   constructor(context: NodeContext, series: BackupSeries, source: Source, timetable: Timetable) {
     this.#timetable = timetable
     this.#context = context
     this.#series = series
     this.#missing = new MissingBackups(context, series.dir)
+    this.#findingsLog = new FindingsLog(context.options.logger)
     this.#source = source
     this.#openedMs = context.env.monotonicMs()
   }
@@ -163,7 +164,7 @@ export class BackupSchedule {
       this.#failure = { cause: causeOf(error), retries }
       return backoffSpanMs(retries, FIRST_RETRY_MS, Math.min(MAX_RETRY_MS, this.everyMs))
     } finally {
-      this.#logNewFindings()
+      if (this.#leads && !this.#abort.signal.aborted) this.#findingsLog.update(this.findings)
     }
   }
 
@@ -214,15 +215,6 @@ export class BackupSchedule {
   async #watchLeader(): Promise<void> {
     const startedMs = await lastBackupMs(this.#context.store)
     this.#last = startedMs === undefined ? undefined : { startedMs }
-  }
-
-  #logNewFindings(): void {
-    if (!this.#leads || this.#abort.signal.aborted) return
-    const { findings } = this
-    // Compare the advice, since a cause may name the new folder of each retry.
-    for (const { says, advice } of findings.filter((each) => !this.#logged.includes(each.advice)))
-      warnOperator(this.#context.options.logger, {}, `this node ${says} ${advice}`)
-    this.#logged = findings.map(({ advice }) => advice)
   }
 }
 

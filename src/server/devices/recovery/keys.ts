@@ -21,7 +21,7 @@ interface Key {
   readonly madeMs: number
 }
 
-const bytesOf = (text: string) => Buffer.from(text, 'base64url')
+const decodeBase64 = (text: string) => Buffer.from(text, 'base64url')
 
 /**
  * The keys by which a store recognises what it has given to devices. Only the newest signs and seals, so a restored
@@ -68,7 +68,7 @@ export class StoreKeys {
   }
 
   verify(text: string, signature: string): boolean {
-    const given = bytesOf(signature)
+    const given = decodeBase64(signature)
     if (given.length !== SIGNATURE_BYTES) return false
     return this.#keys.some((key) => timingSafeEqual(signWith(key, text), given))
   }
@@ -78,16 +78,16 @@ export class StoreKeys {
     const [key] = this.#keys
     if (key === undefined) return undefined
     const nonce = randomBytes(NONCE_BYTES)
-    const sealed = xchacha20poly1305(bytesOf(key.sealing), nonce).encrypt(plain)
+    const sealed = xchacha20poly1305(decodeBase64(key.sealing), nonce).encrypt(plain)
     return Buffer.concat([nonce, sealed]).toString('base64url')
   }
 
   /** Returns undefined unless one of the keys has sealed the text. */
   open(text: string): Uint8Array | undefined {
-    const bytes = bytesOf(text)
+    const bytes = decodeBase64(text)
     for (const { sealing } of this.#keys) {
       try {
-        const cipher = xchacha20poly1305(bytesOf(sealing), bytes.subarray(0, NONCE_BYTES))
+        const cipher = xchacha20poly1305(decodeBase64(sealing), bytes.subarray(0, NONCE_BYTES))
         return cipher.decrypt(bytes.subarray(NONCE_BYTES))
       } catch {
         // The cipher throws if another key has made the seal.
@@ -116,5 +116,8 @@ export class StoreKeys {
 }
 
 function signWith({ signing }: Key, text: string): Buffer {
-  return createHmac('sha256', bytesOf(signing)).update(text).digest().subarray(0, SIGNATURE_BYTES)
+  return createHmac('sha256', decodeBase64(signing))
+    .update(text)
+    .digest()
+    .subarray(0, SIGNATURE_BYTES)
 }
