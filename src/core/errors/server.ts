@@ -26,7 +26,8 @@ export const serverErrors = {
   },
   CONTENT_TYPE_INVALID: {
     status: 415,
-    message: () => 'the content type is malformed; send application/json',
+    message: () =>
+      "the content type is malformed, or this route has no parser for it; send application/json, or give an app's route one by addContentTypeParser",
   },
   UPGRADE_INVALID: {
     status: 400,
