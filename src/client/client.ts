@@ -269,7 +269,7 @@ export class Client {
   }
 
   /**
-   * Counts the entries that match a glob. Options can group the entries by a field, and sum a numeric field.
+   * Counts the entries that match a glob. Options can group the entries by one or more fields, and sum a numeric field.
    * @throws ClientError
    * @example
    * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
@@ -279,8 +279,15 @@ export class Client {
     const target = targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
-    if (this.#offline) return this.#offline.count(scope, target)
-    return JSON.parse(await this.#ask(scope, readRequest('list', target))) as Count
+    try {
+      if (this.#offline) return await this.#offline.count(scope, target)
+      return JSON.parse(await this.#ask(scope, readRequest('list', target))) as Count
+    } catch (error) {
+      const hello = this.#hello
+      const isRefused = (error as ClientError).code === 'SKERRY_RANGE_INVALID'
+      if (!isRefused || !Array.isArray(options?.groupBy) || !hello || hello.groups) throw error
+      throw clientError('NODE_TOO_OLD', this.#connection.endpoint!.url, 'group by several fields')
+    }
   }
 
   /**

@@ -1,11 +1,12 @@
 import type { Command } from 'commander'
+import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { addMatchFlags, find, type MatchFlags } from './find.ts'
 import { printData } from '../output.ts'
-import { addRemoteFlags, plainPath } from '../remote.ts'
+import { addRemoteFlags, plainPath, Remote, targetOf, withQuery } from '../remote.ts'
 
 interface CountFlags extends MatchFlags {
-  readonly groupBy?: string
+  readonly groupBy?: readonly string[]
   readonly sum?: string
   readonly json?: true
 }
@@ -14,21 +15,49 @@ export function addCount(program: Command): void {
   addMatchFlags(addRemoteFlags(program.command('count')))
     .description('count the entries that a glob matches, or sum a field of them')
     .argument('<glob>', "such as 'sales/*'", plainPath)
-    .option('--group-by <field>', 'a line for each value of this field')
+    .option(
+      '--group-by <field>',
+      'a line for each value of this field; repeat it for several fields',
+      (field: string, earlier: string[] = []) => [...earlier, field],
+    )
     .option('--sum <field>', 'print the sum of this field after the count')
     .option('--json', 'print the JSON response of the node')
     .action(count)
 }
 
 async function count(glob: string, flags: CountFlags): Promise<void> {
-  const { groupBy, sum, json } = flags
-  const answer = await find(glob, flags, { count: 'true', groupBy, sum })
+  const { groupBy = [], sum, json } = flags
+  const answer = await find(glob, flags, { count: 'true', groupBy, sum }).catch(
+    async (error: unknown) => {
+      if (groupBy.length > 1 && isInvalidRange(error)) await assertGroupsBySeveral(glob, flags)
+      throw error
+    },
+  )
   if (json) return printData(answer)
   const groups = jsonMembers(answer).get('groups')
   for (const total of groups === undefined ? [answer] : jsonElements(groups)) {
     const fields = jsonMembers(total)
-    const value = groups && (fields.get('value') ?? '(none)')
-    const cells = [value, fields.get('count'), fields.get('sum')]
+    const named = jsonMembers(fields.get('values') ?? '{}')
+    const values = groupBy.map((field) => named.get(field) ?? fields.get('value') ?? '(none)')
+    const cells = [...values, fields.get('count'), fields.get('sum')]
     await printData(cells.filter((cell) => cell !== undefined).join('\t'))
+  }
+}
+
+function isInvalidRange(error: unknown): boolean {
+  return error instanceof SkerryError && error.code === 'SKERRY_RANGE_INVALID'
+}
+
+/**
+ * A node of 0.8.0 refuses several fields as it does a mistake. Only such a node refuses this count of no entries too.
+ * @throws SKERRY_NODE_TOO_OLD
+ */
+async function assertGroupsBySeveral(glob: string, flags: CountFlags): Promise<void> {
+  const remote = new Remote(flags)
+  try {
+    await remote.text('GET', withQuery(targetOf(glob), { groupBy: ['a', 'b'], to: '0' }))
+  } catch (error) {
+    if (!isInvalidRange(error)) throw error
+    throw skerryError('NODE_TOO_OLD', remote.url, 'group by several fields')
   }
 }

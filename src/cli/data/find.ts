@@ -66,7 +66,7 @@ export function periodOf({ from, to }: MatchFlags) {
 export async function find(
   glob: string,
   flags: MatchFlags,
-  more: Readonly<Record<string, string | undefined>>,
+  more: Readonly<Record<string, string | readonly string[] | undefined>>,
 ): Promise<string> {
   const { where, search, searchFields, typos } = flags
   const isQuery =

@@ -61,20 +61,22 @@ export interface Hello {
   readonly seals?: boolean
   /** True if the node can stop a delivery at the first call that it does not accept. Nodes of 0.8.0 can't. */
   readonly stops?: boolean
+  /** True if a count can group by several fields. Nodes of 0.8.0 refuse that as a malformed field. */
+  readonly groups?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
 
 /** The fields of {@link Hello} as a node writes them. Those that are undefined are left out. */
 export type Greeting = {
-  readonly [Name in keyof Omit<Hello, 'time' | 'stops'>]: undefined extends Hello[Name]
+  readonly [Name in keyof Omit<Hello, 'time' | 'stops' | 'groups'>]: undefined extends Hello[Name]
     ? Hello[Name] | undefined
     : Hello[Name]
 }
 
 /** The time stands beside `hello`, since `JSON.parse` would round it. */
 export function greetingJson(hello: Greeting, time: bigint): string {
-  return `{"hello":${JSON.stringify({ ...hello, ...ABILITIES, stops: true })},"time":${time}}`
+  return `{"hello":${JSON.stringify({ ...hello, ...ABILITIES, stops: true, groups: true })},"time":${time}}`
 }
 
 /** @param message a whole message of the node, with its id */

@@ -2,6 +2,7 @@ import { excerpt } from '../errors/excerpt.ts'
 import { COMPOSITE, compareKeys, type Fields, type Key, PATH, rankOf } from './key.ts'
 import { canonical } from './canonical.ts'
 import { isNested, isOwnTime } from './field-name.ts'
+import { countedFields } from './groups.ts'
 import { MOMENT, OPERATORS } from './operators.ts'
 import type { CountQuery } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
@@ -30,19 +31,19 @@ interface Seen {
 export class Hints {
   readonly #query: Query
   readonly #sum: string | undefined
+  readonly #groupBy: CountQuery['groupBy']
   readonly #fieldNames: readonly string[]
   /** One spelling of each field, by its canonical one. The latter is the key of `#seen`. */
   readonly #fields: ReadonlyMap<string, string>
   readonly #seen = new Map<string, Seen>()
 
-  constructor(query: Query, { groupBy, sum }: CountQuery = {}) {
+  constructor(query: Query, count: CountQuery = {}) {
     this.#query = query
-    this.#sum = sum
+    this.#sum = count.sum
+    this.#groupBy = count.groupBy
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
-    const named = [...[...compared, ...query.terms].map(({ field }) => field), groupBy, sum]
-    this.#fieldNames = [...new Set(named.concat(query.search?.fields))].filter(
-      (field) => field !== undefined,
-    )
+    const named = [...compared, ...query.terms].map(({ field }) => field)
+    this.#fieldNames = [...new Set(named.concat(countedFields(count), query.search?.fields ?? []))]
     this.#fields = new Map(this.#fieldNames.map((field) => [canonical(field), field]))
   }
 
@@ -102,13 +103,17 @@ export class Hints {
     if (seen.texts.length < MAX_TEXTS) seen.texts.push(key)
   }
 
+  #adviceOnMissing(field: string): string {
+    if (field.includes(',') && field === this.#query.sortField)
+      return "give each field a direction, as 'priority:desc,due:asc'"
+    if (field.includes(',') && field === this.#groupBy)
+      return 'for several fields, give groupBy a list, or repeat the parameter or flag'
+    return spellingOf(field)
+  }
+
   #hintOn(field: string, seen: Seen): string | undefined {
     if (seen.ranks.size === 1 && seen.ranks.has(rankOf(undefined))) {
-      const isList = field === this.#query.sortField && field.includes(',')
-      const advice = isList
-        ? "give each field a direction, as 'priority:desc,due:asc'"
-        : spellingOf(field)
-      return `is in none of the entries searched; ${advice}`
+      return `is in none of the entries searched; ${this.#adviceOnMissing(field)}`
     }
     const { allClauses, options, terms } = this.#query
     for (const clause of allClauses) {

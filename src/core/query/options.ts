@@ -130,8 +130,12 @@ export interface ListQuery<T = unknown> extends MatchOptions<T> {
 
 /** The options of a count: conditions, grouping and a sum. */
 export interface CountQuery<T = unknown> extends MatchOptions<T> {
-  /** Counts separately for each value of this field, element of an array or key of a set; at most 10,000 values. */
-  readonly groupBy?: Field<T> | SetField<T> | undefined
+  /**
+   * Counts separately for each value of this field, element of an array or key of a set. With a list of up to four
+   * fields, counts for each combination of their values. At most 10,000 groups are allowed.
+   * @example ['shop', 'day']
+   */
+  readonly groupBy?: Field<T> | SetField<T> | readonly (Field<T> | SetField<T>)[] | undefined
   /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
   readonly sum?: Field<T> | undefined
 }
@@ -154,9 +158,17 @@ export interface Total {
   readonly sum?: number
 }
 
+/** What the entries of a group have in common. */
+export interface GroupKey {
+  /** The value of the field, if `groupBy` is one field. The group of entries without that field has none. */
+  readonly value?: unknown
+  /** The value of each field by its name, if `groupBy` is a list. It leaves out the fields that the entries lack. */
+  readonly values?: Readonly<Record<string, unknown>>
+}
+
 export interface Count extends Total {
-  /** One total per value of the `groupBy` field, sorted. The group of entries without that field has no `value`. */
-  readonly groups?: readonly (Total & { readonly value?: unknown })[]
+  /** One total for each group of `groupBy`, sorted by the values of its fields. */
+  readonly groups?: readonly (Total & GroupKey)[]
   readonly source: Source
   /** The number of counted entries that exist only on this device, since the node refused them; absent if none. */
   readonly refused?: number

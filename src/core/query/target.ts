@@ -25,7 +25,7 @@ function needsNewerNode({
   collate,
   search,
 }: ListQuery & CountQuery): boolean {
-  const fields = [...Object.keys(where ?? {}), orderBy, groupBy, sum]
+  const fields = [...Object.keys(where ?? {}), orderBy, groupBy, sum].flat()
   const operators = Object.values(where ?? {}).flatMap((each) =>
     isObject(each) ? Object.keys(each) : [],
   )

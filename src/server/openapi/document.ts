@@ -16,7 +16,14 @@ const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
 const PARAMETER_TEXTS: Readonly<Record<string, string>> = {
   where: 'A condition such as `stock:lt:5` or `tags:keys:has:urgent`, or all conditions as JSON.',
   orderBy: 'A field, or up to four with their directions: `priority:desc,due:asc`.',
-  groupBy: 'A field, or `tags:keys` for the keys of an object.',
+  groupBy: 'A field, or `tags:keys` for the keys of an object. Repeat it for up to four fields.',
+}
+
+const TEXT: Schema = { type: 'string' }
+
+/** The parameters that are not simply one text. */
+const PARAMETER_SCHEMAS: Readonly<Record<string, Schema>> = {
+  groupBy: { anyOf: [TEXT, { type: 'array', items: TEXT }] },
 }
 
 /** The WebSocket endpoints. OpenAPI can't describe them, so they go into the extension `x-websockets`. */
@@ -184,7 +191,7 @@ function parameter(name: string, place: 'path' | 'query' | 'header'): Schema {
     name,
     in: place,
     required: place === 'path',
-    schema: { type: 'string' },
+    schema: PARAMETER_SCHEMAS[name] ?? TEXT,
     ...(description && { description }),
   }
 }

@@ -79,7 +79,11 @@ function searchIn(query: URLSearchParams): Range['search'] {
  * @throws SKERRY_RANGE_INVALID
  */
 export function countOf(query: URLSearchParams): CountQuery | undefined {
-  const [count, groupBy, sum] = COUNT_PARAMETERS.map((name) => single(query, name))
+  const count = single(query, 'count')
+  const sum = single(query, 'sum')
+  // A comma may be part of a field's name, so several fields repeat the parameter.
+  const fields = query.getAll('groupBy')
+  const groupBy = fields.length > 1 ? fields : fields[0]
   const isAsked =
     count === '' || count?.toLowerCase() === 'true' || groupBy !== undefined || sum !== undefined
   return isAsked ? { groupBy, sum } : undefined
