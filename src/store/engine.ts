@@ -9,11 +9,9 @@ export interface EngineOp {
 export type EngineItem = readonly [key: string, value: Uint8Array]
 
 /** A range of keys to scan, from `from` (inclusive) to `to` (exclusive). */
-export interface EngineRange {
+export interface EngineRange extends Extent {
   readonly from: string
   readonly to: string
-  /** The most items to return; all of them by default. */
-  readonly limit?: number
   /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
   /** True if only keys are needed, so the storage engine may return empty values. */
@@ -101,7 +99,7 @@ export interface Extent {
   /** The most records to return; all of them by default. */
   readonly limit?: number
   /** The records after which the caller may stop, as for one page of a list. By default it reads to the end. */
-  readonly expected?: number
+  readonly expected?: number | undefined
 }
 
 /**

@@ -321,8 +321,12 @@ export class LocalStore implements port.Store {
     return this.#engine.get(layout.metadataKey(name))
   }
 
-  async *scanNotes(prefix: string): AsyncGenerator<Required<port.MetadataRecord>[]> {
-    for await (const chunk of this.#engine.scan(layout.prefixRange(layout.metadataKey(prefix))))
+  async *scanNotes(
+    prefix: string,
+    expected?: number,
+  ): AsyncGenerator<Required<port.MetadataRecord>[]> {
+    const range = layout.prefixRange(layout.metadataKey(prefix))
+    for await (const chunk of this.#engine.scan({ ...range, expected }))
       yield chunk.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
   }
 

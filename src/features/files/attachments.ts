@@ -1,4 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
+import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import { filesIn } from '../../core/file.ts'
 import { covers, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
@@ -13,6 +14,12 @@ const MAX_CLAIMS = 20_000
 /** The most paths that a claim lists in place of its writer's row-level permissions. */
 const MAX_SOURCES = 100
 
+/** The most claims that are decided in one turn of the ledger, and so in one commit. Uploads wait for that turn. */
+const CLAIMS_PER_TURN = 200
+
+/** Where to look for the proof of a claim, among the attachments of its file. */
+type Candidates = Iterable<Fact> | AsyncIterable<Fact>
+
 /**
  * Decides through which paths a file may be read. A reference alone is only a claim, since anybody can write a hash. It
  * becomes an attachment if its writer has sent the bytes, or may read a path to which they are attached.
@@ -20,6 +27,11 @@ const MAX_SOURCES = 100
  */
 export class Attachments {
   readonly #context: FileContext
+  /** Lets one round at a time settle each file, so that a crowd of readers does not repeat its work. */
+  readonly #rounds = new FairSemaphore({ total: Infinity, each: 1 })
+  /** The files with claims of recent writes, in the order in which they are to be settled. */
+  readonly #due = new Set<string>()
+  #isSettlingDue = false
 
   constructor(context: FileContext) {
     this.#context = context
@@ -53,14 +65,15 @@ export class Attachments {
   ): Annotation | undefined {
     const [files, earlier] = [filesIn(data), filesIn(before?.data)]
     if (files.length + earlier.length === 0) return undefined
-    const { ledger, failed } = this.#context
+    const { ledger } = this.#context
     const bearer = writer()
     const claims = this.#claimsOf(bearer, path, without(files, earlier))
     const facts = [...claims, ...removalsOf(bearer, before, without(earlier, files))]
     if (facts.length === 0) return undefined
     const saved = (): void => {
       ledger.saved(facts)
-      this.settle(claims.map(({ file }) => file)).catch(failed)
+      for (const { file } of claims) this.#due.add(file)
+      if (!this.#isSettlingDue) void this.#settleDue()
     }
     return { notes: ledger.notesOf(facts), saved }
   }
@@ -105,11 +118,10 @@ export class Attachments {
       // Save known facts again, so that the collector counts their idle time from now.
       if (paths.length === 0)
         await ledger.save([{ kind: 'upload', file, owner: bearer.owner, size }])
-      const by = bearer.owner
-      const save = (path: string) =>
-        this.#save({ file, path, size, by }, fresh.includes(path) && !bearer.isLeader)
-      // At once, so that they share a commit. The uploads of all other callers wait for this turn.
-      await Promise.all(paths.map(save))
+      const attachments = paths.map((path): Fact => {
+        return { kind: 'attachment', file, path, size, by: bearer.owner }
+      })
+      await this.#save(attachments, (path) => fresh.includes(path) && !bearer.isLeader)
       return true
     })
     if (isAttached) await this.settle([file])
@@ -130,23 +142,128 @@ export class Attachments {
   }
 
   /** Decides the claims on these files. Undecided claims are forwarded to the leader and to equal peers. */
-  settle(files: readonly string[]): Promise<void> {
-    const { ledger, goesUp } = this.#context
-    return ledger.inShortTurns(files, async (file) => {
+  async settle(files: readonly string[]): Promise<void> {
+    for (const file of new Set(files)) await this.#settleFile(file, () => true)
+  }
+
+  /** Settles one file at a time, so that a large import has at most one step ahead of an upload. */
+  async #settleDue(): Promise<void> {
+    this.#isSettlingDue = true
+    for (const file of this.#due) {
+      this.#due.delete(file)
+      // A claim that was passed on has been searched for in vain, which another write does not change.
+      await this.#settleFile(file, ({ isPassedOn }) => !isPassedOn).catch(this.#context.failed)
+    }
+    this.#isSettlingDue = false
+  }
+
+  /** @param needsSearch false for a claim that only the attachments of this round may prove */
+  async #settleFile(file: string, needsSearch: (claim: Fact) => boolean): Promise<void> {
+    const { ledger, volume } = this.#context
+    const release = await this.#rounds.take(file, 1)
+    try {
+      if (ledger.isClosed) return
       let claims = await ledger.list('claim', file)
+      let candidatesOf = (claim: Fact): Candidates =>
+        needsSearch(claim) ? ledger.each('attachment', file) : []
       // One attachment may justify another claim.
-      for (let before = Infinity; claims.length > 0 && claims.length < before;) {
-        before = claims.length
-        claims = await this.#undecided(claims, file)
+      while (claims.length > 0 && (await volume.size(file)) !== undefined) {
+        const attached = await this.#grant(claims, file, candidatesOf)
+        if (attached.size === 0) break
+        claims = claims.filter((claim) => !attached.has(ledger.nameOf(claim)))
+        candidatesOf = () => attached.values()
       }
-      const passedOn = claims
-        .filter(({ isPassedOn }) => !isPassedOn)
-        .flatMap((claim): Fact[] => [
-          { ...claim, isPassedOn: true },
-          ...(goesUp(claim.path!) ? [{ ...claim, kind: 'owed' as const }] : []),
-        ])
-      return [...passedOn, ...(await this.#stuck(claims, file))]
+      // A claim that has been written again meanwhile gets a round of its own.
+      const searched = new Set(claims.map(searchKey))
+      const wasSearched = (claim: Fact) => searched.has(searchKey(claim))
+      await this.#inTurns(claims, (stored) => this.#passOn(stored.filter(wasSearched), file))
+    } catch (error) {
+      // The store may close during a search. The next start decides the claims.
+      if (!ledger.isClosed) throw error
+    } finally {
+      release()
+    }
+  }
+
+  /**
+   * Turns the claims that have a proof into attachments, and returns those by the names of their claims. The search
+   * runs outside the ledger's turn, since a writer who may read none of the candidates passes all of them.
+   */
+  async #grant(
+    claims: readonly Fact[],
+    file: string,
+    candidatesOf: (claim: Fact) => Candidates,
+  ): Promise<Map<string, Fact>> {
+    const { ledger, volume } = this.#context
+    const searches = new Map<string, Fact | undefined>()
+    const proofs = new Map<string, Fact>()
+    for (const claim of claims) {
+      if (ledger.isClosed) break
+      const key = searchKey(claim)
+      const own = await ledger.get({ kind: 'attachment', file, path: claim.path! })
+      if (own === undefined && !searches.has(key))
+        searches.set(key, await this.#possession(claim as Bearer, file, candidatesOf(claim)))
+      const proof = own ?? searches.get(key)
+      if (proof) proofs.set(ledger.nameOf(claim), proof)
+    }
+    const attached = new Map<string, Fact>()
+    const proven = claims.filter((claim) => proofs.has(ledger.nameOf(claim)))
+    await this.#inTurns(proven, async (stored) => {
+      // The collector may have removed the file since the search.
+      const sizeOnDisk = await volume.size(file)
+      if (sizeOnDisk === undefined) return
+      const attachments = stored.map((claim) => {
+        const name = ledger.nameOf(claim)
+        // Use the verified size, since the file on disk may be truncated.
+        const size = proofs.get(name)!.size ?? sizeOnDisk
+        const attachment: Fact = {
+          kind: 'attachment',
+          file,
+          path: claim.path!,
+          size,
+          by: claim.owner,
+        }
+        attached.set(name, attachment)
+        return attachment
+      })
+      const dropped = stored.flatMap((claim): Fact[] => [claim, { ...claim, kind: 'owed' }])
+      await this.#save(attachments, () => true, dropped)
     })
+    return attached
+  }
+
+  /** Calls `step` in short turns of the ledger, with those of the claims that are still stored then. */
+  async #inTurns(claims: readonly Fact[], step: (stored: Fact[]) => Promise<void>): Promise<void> {
+    const { ledger } = this.#context
+    for (let at = 0; at < claims.length && !ledger.isClosed; at += CLAIMS_PER_TURN) {
+      await ledger.inTurn(async () => {
+        const some = claims.slice(at, at + CLAIMS_PER_TURN)
+        const stored = await Promise.all(some.map((claim) => ledger.get(claim)))
+        await step(stored.filter((claim) => claim !== undefined))
+      })
+    }
+  }
+
+  /** Forwards claims without a proof, and reports those that need an operator. */
+  async #passOn(claims: readonly Fact[], file: string): Promise<void> {
+    const { ledger, volume, goesUp } = this.#context
+    const isHere = (await volume.size(file)) !== undefined
+    const open: Fact[] = []
+    for (const claim of claims) {
+      // An upload may have ended since the search. Its own round follows, and grants the claim.
+      const isAboutToBeGranted =
+        isHere &&
+        ((await ledger.has({ kind: 'attachment', file, path: claim.path! })) ||
+          (await ledger.has({ kind: 'upload', file, owner: claim.owner! })))
+      if (!isAboutToBeGranted) open.push(claim)
+    }
+    const passedOn = open
+      .filter(({ isPassedOn }) => !isPassedOn)
+      .flatMap((claim): Fact[] => [
+        { ...claim, isPassedOn: true },
+        ...(goesUp(claim.path!) ? [{ ...claim, kind: 'owed' as const }] : []),
+      ])
+    await ledger.save([...passedOn, ...(await this.#stuck(open, file))])
   }
 
   /** Marks the open claims that need an operator. Their files become wanted, in case a peer has granted them. */
@@ -155,7 +272,7 @@ export class Attachments {
     // The leader decides the others, and reports them.
     const own = claims.filter(({ path }) => !goesUp(path!))
     const isHere = own.length > 0 && (await volume.size(file)) !== undefined
-    const source = isHere ? (await ledger.list('attachment', file))[0]?.path : undefined
+    const source = isHere ? (await ledger.first('attachment', file, 1))[0]?.path : undefined
     const facts: Fact[] = []
     for (const { path = '', dueInMs } of own) {
       if (source === undefined && dueInMs !== 0) continue
@@ -221,25 +338,6 @@ export class Attachments {
     await ledger.saveText(name, standing)
   }
 
-  async #undecided(claims: readonly Fact[], file: string): Promise<Fact[]> {
-    const { ledger, volume } = this.#context
-    const size = await volume.size(file)
-    if (size === undefined) return [...claims]
-    const open: Fact[] = []
-    for (const claim of claims) {
-      const path = claim.path!
-      const proof =
-        (await ledger.get({ kind: 'attachment', file, path })) ??
-        (await this.#possession(claim as Bearer, file))
-      const dropped: Fact[] = [claim, { ...claim, kind: 'owed' }]
-      // Use the verified size, since the file on disk may be truncated.
-      if (proof)
-        await this.#save({ file, path, size: proof.size ?? size, by: claim.owner }, true, dropped)
-      else open.push(claim)
-    }
-    return open
-  }
-
   async #unattached(paths: readonly string[], file: string): Promise<string[]> {
     const found: string[] = []
     for (const path of paths)
@@ -248,11 +346,15 @@ export class Attachments {
   }
 
   /** Finds the record that gives the bearer access to a file: its own upload, or an attachment that it may read. */
-  async #possession({ owner, reads, scopes }: Bearer, file: string): Promise<Fact | undefined> {
+  async #possession(
+    { owner, reads, scopes }: Bearer,
+    file: string,
+    candidates: Candidates = this.#context.ledger.each('attachment', file),
+  ): Promise<Fact | undefined> {
     const { ledger, isShown } = this.#context
     const upload = await ledger.get({ kind: 'upload', file, owner })
     if (upload) return upload
-    for (const fact of await ledger.list('attachment', file)) {
+    for await (const fact of candidates) {
       const isWithin = (globs: readonly string[]) => globs.some((glob) => matches(glob, fact.path!))
       if (isWithin(reads) && (await isShown(fact))) return fact
       if (!scopes?.some(({ within }) => isWithin(within!))) continue
@@ -264,17 +366,19 @@ export class Attachments {
     return undefined
   }
 
+  /** Saves attachments in one commit. Their files are no longer wanted, and may be owed to the leader. */
   async #save(
-    { by, ...at }: { file: string; path: string; size: number; by: string | undefined },
-    isOwed: boolean,
-    dropped: Fact[] = [],
-  ) {
+    attachments: readonly Fact[],
+    isOwed: (path: string) => boolean,
+    dropped: readonly Fact[] = [],
+  ): Promise<void> {
     const { ledger, goesUp, changed } = this.#context
-    const facts: Fact[] = [{ kind: 'attachment', ...at, by }]
-    if (isOwed && goesUp(at.path)) facts.push({ kind: 'owed', ...at })
-    const wanted: Fact = { kind: 'wanted', ...at }
-    const wasReported = ledger.open.get(ledger.nameOf(wanted))?.loss !== undefined
-    await ledger.save(facts, [...dropped, wanted])
+    const owed = attachments
+      .filter(({ path }) => isOwed(path!) && goesUp(path!))
+      .map(({ file, path, size }): Fact => ({ kind: 'owed', file, path, size }))
+    const wanted = attachments.map((attachment): Fact => ({ ...attachment, kind: 'wanted' }))
+    const wasReported = wanted.some((fact) => ledger.open.get(ledger.nameOf(fact))?.loss)
+    await ledger.save([...attachments, ...owed], [...dropped, ...wanted])
     if (wasReported) changed()
   }
 
@@ -316,6 +420,11 @@ function removalsOf(bearer: Bearer, before: Entry | undefined, files: readonly s
   const isReadable = queriesOf(bearer.scopes).some((one) => one.accepts(before, fieldsOf(before)))
   const at = { path: before.path, owner: bearer.owner }
   return isReadable ? files.map((file) => ({ kind: 'removal', file, ...at })) : []
+}
+
+/** Returns a text that is equal for the claims on a file that one search for a proof decides. */
+function searchKey({ owner, reads, scopes, isPassedOn }: Fact): string {
+  return JSON.stringify([owner, reads, scopes, isPassedOn])
 }
 
 function without(files: readonly string[], others: readonly string[]): string[] {

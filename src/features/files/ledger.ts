@@ -63,6 +63,10 @@ export function damagedName(file: string): string {
   return `${file}.damaged`
 }
 
+function readFact({ value }: Required<MetadataRecord>): Fact {
+  return JSON.parse(readText(unpack(value), 'fact')) as Fact
+}
+
 /** The kinds that stand for unfinished work. Only these are in memory too. */
 const OPEN: readonly Kind[] = ['claim', 'owed', 'wanted']
 
@@ -128,7 +132,20 @@ export class Ledger {
   /** Lists the records of one kind about the files whose hashes begin with `prefix`. */
   async list(kind: Kind, prefix: string): Promise<Fact[]> {
     const records = await this.#store.notes(`${RECORD.files}${kind}/${prefix}`)
-    return records.map(({ value }) => JSON.parse(readText(unpack(value), 'fact')) as Fact)
+    return records.map(readFact)
+  }
+
+  /** Streams the records of one kind about a file. It reads little more than its caller takes. */
+  async *each(kind: Kind, file: string): AsyncGenerator<Fact> {
+    for await (const records of this.#store.scanNotes(`${RECORD.files}${kind}/${file}`, 1))
+      for (const record of records) yield readFact(record)
+  }
+
+  /** Lists at most `count` records of one kind about a file. */
+  async first(kind: Kind, file: string, count: number): Promise<Fact[]> {
+    const facts: Fact[] = []
+    for await (const fact of this.each(kind, file)) if (facts.push(fact) === count) break
+    return facts
   }
 
   /** Passes all file records of one kind to `visit`, a sixteenth at a time. */

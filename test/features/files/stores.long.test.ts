@@ -8,6 +8,7 @@ import { runningNode } from '../../server/running.ts'
 import { serverOn } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
 import { arrives, hashOfBlob, onDisk, outcome, PATIENT, photo, stored } from './scene.ts'
+import { expectFlatReferences, officeOptions } from './shared.ts'
 
 describe('on PostgreSQL', () => {
   const postgres = withPostgres()
@@ -36,6 +37,11 @@ describe('on PostgreSQL', () => {
     const after = await onDisk({ data: `${dir}/data` })
     for (const [path, each] of Object.entries({ old, empty, new: file }))
       expect(await outcome(after, path, each)).toBe('whole')
+  })
+
+  test('a reference costs the same, however many entries share its file', PATIENT, async () => {
+    const node = await serverOn(postgres.url, { name: newName() }, await officeOptions())
+    await expectFlatReferences(node, 40, 400)
   })
 
   test('SQL and a backup have a file that another server has just accepted', PATIENT, async () => {
