@@ -1,7 +1,7 @@
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import { EVERYTHING, intersect, matches } from '../core/path.ts'
+import { EVERYTHING, intersect, isGlob, matches } from '../core/path.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import { VersionHistory, deletionsIn } from './history/version-history.ts'
 import { NO_HISTORY } from './history/policy.ts'
@@ -238,6 +238,18 @@ export class LocalStore implements port.Store {
     for await (const entries of this.pages.stream(pattern))
       await (slice ??= new TimeSlice(this.#env)).each(entries, visitor)
     return seq
+  }
+
+  async visitPaths(pattern: string, visitor: (path: string) => void): Promise<void> {
+    if (this.disk.reopening) await this.disk.reopening
+    // Only its record tells whether an unfinished glob delete hides an entry.
+    if (this.#engine.paths === undefined || !isGlob(pattern) || this.isDeleting(pattern))
+      return void (await this.visit(pattern, ({ path }) => visitor(path)))
+    const slice = new TimeSlice(this.#env)
+    for await (const paths of this.#engine.paths(pattern)) {
+      for (const path of paths) if (matches(pattern, path)) visitor(path)
+      if (slice.isOver) await slice.next()
+    }
   }
 
   write(writes: readonly port.Write[]): Promise<port.Written[]> {

@@ -112,6 +112,11 @@ export interface StoreEngine extends Engine {
    * @returns undefined if there are more than `limit`
    */
   collections?(glob: string, limit: number): string[] | undefined
+  /**
+   * Streams the paths of a pattern's visible entries, and possibly others, from a snapshot taken at the time of the
+   * call. It skips and reports damaged records like a walk. Absent if a walk is as fast.
+   */
+  readonly paths?: ((pattern: string) => AsyncIterable<readonly string[]>) | undefined
   /** Streams the stored records that `walk` selects, in chunks. Reads a snapshot taken at the time of the call. */
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]>
   /**

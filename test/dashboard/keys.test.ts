@@ -3,7 +3,7 @@ import { keyPage } from '../../src/features/dashboard/server/pages/key-page.ts'
 import { firstKeys, type KeyRange } from '../../src/state/reads/keys.ts'
 
 function firstOf(paths: readonly string[], range: KeyRange): Promise<string[]> {
-  return firstKeys((visitor) => paths.forEach((path) => visitor({ path })), range)
+  return firstKeys((visitor) => paths.forEach((path) => visitor(path)), range)
 }
 
 test('the first keys are those of the sorted whole, whatever the order in which they come', async () => {

@@ -242,9 +242,9 @@ test('differences are the shared changes beyond what a peer has acknowledged, pa
 
 test('the cache of paths is kept while in use, and dropped after a failure or a rewind', async () => {
   const { env, store } = await sourced()
-  const [visit, unwatch] = [vi.fn(store.visit.bind(store)), vi.fn()]
+  const [visit, unwatch] = [vi.fn(store.visitPaths.bind(store)), vi.fn()]
   const watch = vi.fn<LocalStore['watch']>(() => unwatch)
-  const index = new PathIndex({ visit, watch }, env)
+  const index = new PathIndex({ visitPaths: visit, watch }, env)
   onTestFinished(() => index.close())
   visit.mockRejectedValueOnce(new Error('broken'))
   await expect(index.read()).rejects.toThrow('broken')
@@ -343,7 +343,7 @@ test('the cache of paths follows a list that is deleted as a whole', async () =>
   const { env, store, state } = await sourced()
   for (const path of ['a/1', 'b/1']) await state.set(path, '1')
   const watch = vi.fn<LocalStore['watch']>(() => vi.fn())
-  const index = new PathIndex({ visit: store.visit.bind(store), watch }, env)
+  const index = new PathIndex({ visitPaths: store.visitPaths.bind(store), watch }, env)
   await index.read()
   watch.mock.lastCall![0]({ deleted: ['a/*'], changes: [] } as never)
   expect((await index.read())?.slice(0, 9)).toEqual(['b/1'])

@@ -9,8 +9,12 @@ async function indexed(maxCharacters?: number) {
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const write = (paths: readonly string[], data: string | null = '1') =>
     store.write(paths.map((path) => ({ path, decide: () => data })))
-  const visit = vi.fn(store.visit.bind(store))
-  const index = new PathIndex({ visit, watch: store.watch.bind(store) }, env, maxCharacters)
+  const visit = vi.fn(store.visitPaths.bind(store))
+  const index = new PathIndex(
+    { visitPaths: visit, watch: store.watch.bind(store) },
+    env,
+    maxCharacters,
+  )
   onTestFinished(async () => {
     index.close()
     await store.close()
@@ -39,11 +43,10 @@ test('what changes while the paths are gathered is in them, or not, as readers s
   const { store, write, read, visit } = await indexed()
   await write(['a', 'b', 'box/1'])
   visit.mockImplementation(async (...asked) => {
-    const seq = await store.visit(...asked)
+    await store.visitPaths(...asked)
     await write(['a'], null)
     await store.deleteAll('box/*', () => undefined)
     await write(['box/2'])
-    return seq
   })
   expect(await read()).toEqual(['b', 'box/2'])
 })

@@ -20,7 +20,7 @@ test.each<[KeyRange, string]>([
   [{ limit: 2, accepts: (path) => path !== 'a' }, 'bc'],
 ])('of paths in any order, the range %j has %s', async (range, expected) => {
   for (const order of ['gfedcba', 'agfebdc', 'adgbcef']) {
-    const found = await firstKeys((visit) => [...order].forEach((path) => visit({ path })), range)
+    const found = await firstKeys((visit) => [...order].forEach((path) => visit(path)), range)
     expect(found.join('')).toBe(expected)
   }
 })

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
 import { checkSqlite } from '../../src/store/backup/database.ts'
+import { allOf } from '../../src/store/engine.ts'
 import { versionKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
@@ -100,9 +101,11 @@ test.each([
     expect((await checkSqlite(dir)).keys).toEqual([versionKey(PATH)])
     const { engine, damaged } = await opened(dir)
     expect([engine.held(PATH), damaged]).toEqual([undefined, [versionKey(PATH)]])
+    expect(await allOf(engine.paths!('**'))).toEqual([])
     // A store that has cached the record names it as the old one.
     const old = { entry, seq, from: '' }
     await engine.write([{ path: PATH, held: { ...old, seq: seq + 1 }, old }])
     expect(partsOf(engine.held(PATH)!.entry)).toEqual(partsOf(entry))
+    expect(await allOf(engine.paths!('**'))).toEqual([PATH])
   },
 )

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { matches } from '../../src/core/path.ts'
+import { allOf } from '../../src/store/engine.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { Skips } from '../../src/store/sqlite/skips.ts'
 import type { Walk } from '../../src/store/store-engine.ts'
@@ -22,7 +23,7 @@ async function storeWith(paths: readonly string[]) {
       entries.push(...chunk.map(({ entry }) => entry))
     return entries
   }
-  return { write, read }
+  return { write, read, engine }
 }
 
 // `-` and `.` sort before `/`, and `0` just after it. UTF-8 and UTF-16 order the last three differently.
@@ -36,7 +37,7 @@ test('a scan that skips finds what a scan of all rows finds', async () => {
     Array.from({ length: 40 }, (_, n) => [`${top}/0${n}`, `${top}/0/${n}`, `${top}/0/0/${n}`]),
   )
   const paths = [...new Set(await fc.sample(path, { seed: 1, numRuns: 3000 })), ...gaps.flat()]
-  const { write, read } = await storeWith(paths)
+  const { write, read, engine } = await storeWith(paths)
   await write(
     paths.filter((_, at) => at % 4 === 0),
     null,
@@ -61,6 +62,9 @@ test('a scan that skips finds what a scan of all rows finds', async () => {
         entries.filter(({ data }) => !visibleOnly || data !== null).map(({ path }) => path)
       const found = await read({ pattern, after, visibleOnly })
       expect(shown(found.filter(({ path }) => matches(pattern, path)))).toEqual(shown(rest))
+      if (!visibleOnly || after !== undefined) return
+      const listed = await allOf(engine.paths!(pattern))
+      expect(listed.filter((path) => matches(pattern, path))).toEqual(shown(rest))
     }),
     { numRuns: 400 },
   )
@@ -73,11 +77,12 @@ test.each(['groups/*/names/ada', 'groups/*/names/a*', 'groups/*/names/*', 'group
       ['one', 'two', 'three'].flatMap((group) => paths.map((path) => `groups/${group}/${path}`))
     const others = (count: number) =>
       Array.from({ length: count }, (_, n) => inGroups(`messages/${n}`, `read/${n}`)).flat()
-    const { write, read } = await storeWith([...inGroups('names/ada'), ...others(40)])
+    const { write, read, engine } = await storeWith([...inGroups('names/ada'), ...others(40)])
     const before = await read({ pattern })
     await write(others(300), '2')
     expect(before.filter(({ path }) => matches(pattern, path))).toHaveLength(3)
     expect(await read({ pattern })).toHaveLength(before.length)
+    expect(await allOf(engine.paths!(pattern))).toHaveLength(before.length)
   },
 )
 

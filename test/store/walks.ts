@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type Entry, timestampOf, tombstone } from '../../src/core/entry.ts'
 import { collectionOf, depthOf, matches } from '../../src/core/path.ts'
 import { pathHash } from '../../src/store/digest.ts'
+import { allOf } from '../../src/store/engine.ts'
 import { type StoredVersion, visible } from '../../src/store/stored-version.ts'
 import type { VersionStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -91,8 +92,10 @@ const PATHS = [
   'deep/a/b/c/d',
 ]
 
+const PATTERNS = ['**', '*', 'a/*', 'a/**', 'a/*/*', '*/1', 'ä/*', 'none/*']
+
 const WALKS: readonly Walk[] = [
-  ...['**', '*', 'a/*', 'a/**', 'a/*/*', '*/1', 'ä/*', 'none/*'].flatMap((pattern): Walk[] => [
+  ...PATTERNS.flatMap((pattern): Walk[] => [
     { by: 'path', pattern },
     { by: 'path', pattern, after: 'a/1' },
     { by: 'path', pattern, after: 'a/b/1' },
@@ -159,6 +162,11 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
       for (const walk of WALKS) {
         const all = expected(model, walk)
         expect(await walked(engine, walk), JSON.stringify({ ...walk }, String)).toEqual(all)
+      }
+      for (const pattern of engine.paths ? [...PATTERNS, 'top*', 'a/1*'] : []) {
+        const shown = expected(model, { by: 'path', pattern }).filter((stored) => visible(stored))
+        const paths = (await allOf(engine.paths!(pattern))).filter((path) => matches(pattern, path))
+        expect(paths, pattern).toEqual(shown.map(({ entry }) => entry.path))
       }
       for (const glob of ['*/*', 'a*/*', 'a/*/*']) {
         const paths = [...model.keys()].filter((path) => matches(glob, path))

@@ -10,12 +10,12 @@ export interface KeyRange {
 
 /** Returns the first `limit` paths of a scan, sorted. Keeps at most twice that many in memory. */
 export async function firstKeys(
-  scan: (visitor: (entry: { path: string }) => void) => unknown,
+  scan: (visitor: (path: string) => void) => unknown,
   { after = '', limit = Infinity, accepts }: KeyRange,
 ): Promise<string[]> {
   let paths: string[] = []
   let last: string | undefined
-  await scan(({ path }) => {
+  await scan((path) => {
     if (accepts?.(path) === false || path <= after || path > (last ?? path)) return
     if (paths.push(path) < 2 * limit) return
     paths = paths.sort().slice(0, limit)

@@ -22,6 +22,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
     held: (path) => open().held(path),
     scan: (range) => open().scan(range),
     walk: (walk) => open().walk(walk),
+    paths: engine.paths && ((pattern) => open().paths!(pattern)),
     collections: (glob, limit) => open().collections?.(glob, limit),
     indexingByHash: (hash) => open().indexingByHash?.(hash),
     write: (steps, shown, slice) => engine.write(steps, shown, slice),

@@ -9,6 +9,7 @@ import {
   type EngineItem,
   type EngineRange,
   type Extent,
+  SCAN_CHUNK,
 } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { versionKey } from '../layout.ts'
@@ -23,7 +24,7 @@ import type { Connection, Row } from './driver.ts'
 import { RecoveringEngine } from './recovery.ts'
 import { storedVersionOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
-import { collections, recordsInBatches, rowsBy, SELECT } from './walks.ts'
+import { collections, pathsIn, recordsInBatches, rowsBy, SELECT } from './walks.ts'
 
 /** Size limit of a chunk of scan results: characters for entries, bytes for metadata. */
 const CHUNK_SIZE = 256 * 1024
@@ -144,6 +145,32 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
       walk.by === 'hash' ? this.session.hashes.rows(connection, walk) : rowsBy(connection, walk)
     const decode = (row: Row) => this.#stored(row, connection, walk.damaged)
     return this.#cursor(chunksOf(rows, decode, ({ entry }) => sizeOf(entry), walk))
+  }
+
+  paths(pattern: string): AsyncIterable<readonly string[]> {
+    return this.#cursor(this.#pathChunks(this.session.snapshots.current, pattern))
+  }
+
+  *#pathChunks(connection: Connection, pattern: string): Chunks<string> {
+    let chunk: string[] = []
+    let fromMs = performance.now()
+    for (const { whole, unproven } of pathsIn(connection, pattern)) {
+      chunk.push(...whole)
+      if (unproven !== undefined && this.#isWhole(unproven, connection)) chunk.push(unproven)
+      if (chunk.length < SCAN_CHUNK && performance.now() - fromMs < TURN_MS) continue
+      yield chunk
+      chunk = []
+      fromMs = performance.now()
+    }
+    return chunk
+  }
+
+  /** Decodes the record of a path that a scan has met, and reports it if it is damaged. */
+  #isWhole(path: string, connection: Connection): boolean {
+    const row = connection.get(AT_PATH, depthOf(path), path)
+    // Without a row, the damage is in the path itself.
+    if (row === undefined) this.#reportDamage(versionKey(path))
+    return row !== undefined && this.#stored(row, connection) !== undefined
   }
 
   collections(glob: string, limit: number): string[] | undefined {

@@ -26,6 +26,11 @@ export const VERSION_COLUMNS = `path, versions.created, versions.updated, versio
   iif(octet_length(versions.data) < ${LONG_BYTES}, versions.data, CAST(versions.data AS BLOB)),
   seq, source, more, versions.sum, id`
 
+/** The arguments of {@link isWholeRow}. SQLite joins the columns as {@link sumOf} does, unless the data is long. */
+export const SUMMED_COLUMNS = `iif(octet_length(data) < ${LONG_BYTES},
+    concat_ws(char(10), path, created, updated, origin, seq, source, data), NULL),
+  more, sum`
+
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
 /** Codes for the version that readers see: the newest, none, or an older one while the newest is future-dated. */
@@ -133,6 +138,17 @@ export function storedVersionOf(row: Row, connection: Connection): StoredVersion
   return newest && { ...held, entry: withAuthor(newest, readAuthor(author)), visibleEntry }
 }
 
+/**
+ * True if the checksum of a row proves its record whole, which takes half as long as decoding it. False if only
+ * {@link storedVersionOf} can tell, as for a record with parts in other rows.
+ */
+export function isWholeRow(joined: Value, more: Value, sum: Value): boolean {
+  if (typeof joined !== 'string' || sumOf([joined], null, more) !== Number(sum)) return false
+  if (more === null) return true
+  const { 0: state, 6: chunks } = readTuple(unpack(more as Uint8Array), 'more')
+  return state === NEWEST && !chunks
+}
+
 function deferredEntry(path: string, row: Row): Entry | undefined {
   if (crc32(row.slice(0, -1).join('\n')) !== Number(row.at(-1))) return undefined
   const [created, updated, origin, data, overrules] = row as DeferredRow
@@ -141,7 +157,7 @@ function deferredEntry(path: string, row: Row): Entry | undefined {
 }
 
 /** @param rest the bytes of the last column, if they were not read as text */
-function sumOf(columns: readonly Value[], rest: Uint8Array | null, more: Uint8Array | null) {
+function sumOf(columns: readonly Value[], rest: Uint8Array | null, more: Value) {
   const head = crc32(columns.join('\n'))
   const sum = rest === null ? head : crc32(rest, head)
   // Damage may have changed the type of a column.

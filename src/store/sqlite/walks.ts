@@ -9,8 +9,8 @@ import {
 import type { CreationRange } from '../creation-index.ts'
 import { mergedByCreation } from '../creation-merge.ts'
 import type { Order } from '../store-engine.ts'
-import type { Connection, Row } from './driver.ts'
-import { VERSION_COLUMNS } from './rows.ts'
+import type { Connection, Row, Value } from './driver.ts'
+import { isWholeRow, SUMMED_COLUMNS, VERSION_COLUMNS } from './rows.ts'
 import { parentOf } from './schema.ts'
 import { hasGaps, Skips, textAfterAll } from './skips.ts'
 
@@ -31,7 +31,9 @@ export function rowsBy(
 ): Iterable<Row> {
   switch (order.by) {
     case 'path':
-      return byPath(connection, order)
+      return byPath(connection, order, (range, values, skips) =>
+        collected(connection, scanOf(range, `collect(${VERSION_COLUMNS})`), values, skips),
+      )
     case 'change':
       return connection.rows(
         `SELECT ${VERSION_COLUMNS} FROM changes CROSS JOIN versions USING (seq, id) WHERE seq > ? ORDER BY seq`,
@@ -116,40 +118,49 @@ export function collections(
 
 type PathOrder = Extract<Order, { by: 'path' }>
 
-function* byPath(connection: Connection, order: PathOrder): Generator<Row, void> {
+/** Reads the rows that meet the condition `range`. With `skips`, it ends at the row after which that wants to skip. */
+type RangeReader<Item> = (range: string, values: Row, skips?: Skips) => Iterable<Item>
+
+function scanOf(range: string, collector: string): string {
+  return `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND ${collector} ORDER BY path`
+}
+
+function* byPath<Item>(
+  connection: Connection,
+  order: PathOrder,
+  read: RangeReader<Item>,
+): Generator<Item, void> {
   const { pattern, after } = order
   const isDeep = pattern === EVERYTHING || isSubtree(pattern)
   const least = pattern === EVERYTHING ? 1 : depthOf(pattern)
   const behind = after === undefined ? 0 : depthOf(after)
   if (behind > least && !isDeep) return
   for (let depth: number | undefined = Math.max(least, behind); depth !== undefined;) {
-    yield* inDepth(connection, depth, order, depth === behind ? after! : '')
+    yield* inDepth(read, depth, order, depth === behind ? after! : '')
     depth = isDeep ? nextDepth(connection, depth) : undefined
   }
 }
 
 /** Reads the rows of this depth that may match `pattern`, in path order, starting after the path `after`. */
-function* inDepth(
-  connection: Connection,
+function* inDepth<Item>(
+  read: RangeReader<Item>,
   depth: number,
   { pattern, visibleOnly }: PathOrder,
   after: string,
-): Generator<Row, void> {
+): Generator<Item, void> {
   const prefix = literalPrefix(pattern)
-  // The prefix is a path itself in `users/42` and `log/2026*`.
-  if (after < prefix && !prefix.endsWith('/')) {
-    yield* connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
-  }
-  if (!isGlob(pattern)) return
   const visible = visibleOnly ? 'data IS NOT NULL AND ' : ''
+  // The prefix is a path itself in `users/42` and `log/2026*`.
+  if (after < prefix && !prefix.endsWith('/'))
+    yield* read(`${visible}depth = ? AND path = ?`, [depth, prefix])
+  if (!isGlob(pattern)) return
   const to = textAfterAll(prefix)
   const upper = to === undefined ? [] : [to]
   const skips = hasGaps(pattern) ? new Skips(pattern) : undefined
   let from: string | undefined = after > prefix ? after : prefix
   for (let above = '>'; from !== undefined; above = '>=') {
     const range = `${visible}depth = ? AND path ${above} ?${to === undefined ? '' : ' AND path < ?'}`
-    const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${VERSION_COLUMNS}) ORDER BY path`
-    yield* collected(connection, sql, [depth, from, ...upper], skips)
+    yield* read(range, [depth, from, ...upper], skips)
     from = skips?.take()
   }
 }
@@ -174,10 +185,7 @@ function* collected(
   values: Row,
   skips?: Skips,
 ): Generator<Row, void> {
-  if (!collecting.has(connection)) {
-    connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)
-    collecting.add(connection)
-  }
+  defineCollectors(connection)
   const batches = connection.rows(sql, ...values)
   try {
     for (let isDone = false; !isDone;) {
@@ -191,6 +199,14 @@ function* collected(
 }
 
 const collecting = new WeakSet<Connection>()
+
+function defineCollectors(connection: Connection): void {
+  if (collecting.has(connection)) return
+  connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)
+  connection.database.function('collect_path', { useBigIntArguments: true }, collectPath)
+  collecting.add(connection)
+}
+
 let batch = { rows: [] as Row[], characters: 0, skips: undefined as Skips | undefined }
 
 /** A user-defined SQL function that adds a row to the current batch. Returns 1 to end the batch, else 0. */
@@ -200,6 +216,45 @@ function collect(...row: Row): number {
   if (typeof data === 'string' || data instanceof Uint8Array) batch.characters += data.length
   const isFull = batch.rows.push(row) === BATCH.rows || batch.characters > BATCH.characters
   return Number(batch.skips?.see(row[0]) === true || isFull)
+}
+
+/** A batch of the paths of whole rows. It ends at a row that must be decoded to know that. */
+export interface PathBatch {
+  readonly whole: string[]
+  unproven?: string
+}
+
+/** Lists the paths with visible entries that may match a pattern. It checks each row's checksum, but decodes none. */
+export function pathsIn(connection: Connection, pattern: string): Iterable<PathBatch> {
+  defineCollectors(connection)
+  const order: PathOrder = { by: 'path', pattern, visibleOnly: true }
+  return byPath(connection, order, function* (range, values, skips) {
+    const sql = scanOf(range, `collect_path(path, ${SUMMED_COLUMNS})`)
+    const batches = connection.rows(sql, ...values)
+    try {
+      for (let isDone = false; !isDone;) {
+        pathBatch = { whole: [], characters: 0, skips }
+        isDone = batches.next().done === true || skips?.next !== undefined
+        yield pathBatch
+      }
+    } finally {
+      batches.return()
+    }
+  })
+}
+
+let pathBatch: PathBatch & { characters: number; skips?: Skips | undefined }
+
+/** A user-defined SQL function that adds a path to the current batch. Returns 1 to end the batch, else 0. */
+function collectPath(path: Value, joined: Value, more: Value, sum: Value): number {
+  const isSkipping = pathBatch.skips?.see(path) === true
+  if (!isWholeRow(joined, more, sum)) {
+    pathBatch.unproven = String(path)
+    return 1
+  }
+  pathBatch.whole.push(path as string)
+  pathBatch.characters += (joined as string).length
+  return Number(isSkipping || pathBatch.characters > BATCH.characters)
 }
 
 function nextDepth(connection: Connection, depth: number): number | undefined {

@@ -437,6 +437,18 @@ describe('a copy', () => {
     await expect.poll(() => dataOf(again, 'p/*')).toEqual({ 'p/1': 1 })
   })
 
+  test('that is damaged fails a count, until it is rebuilt', async () => {
+    const store = { name: newName(), data: scratchDir() }
+    const server = await serverOn(postgres.url, store)
+    await server.state.set('p/1', 1)
+    expect(await server.state.count('p/*')).toMatchObject({ count: 1 })
+    const file = connect(join(store.data, 'data.sqlite'))
+    file.run("UPDATE versions SET data = '2'")
+    file.close()
+    await expect(server.state.count('p/*')).rejects.toMatchObject({ status: 503 })
+    await expect.poll(() => server.state.count('p/*')).toMatchObject({ count: 1 })
+  })
+
   test('is refused without its database, and can then go back to it', async () => {
     const store = { name: newName(), data: scratchDir() }
     await (await serverOn(postgres.url, store)).close()

@@ -12,7 +12,7 @@ const MAX_CHARACTERS = 64 * 1024 * 1024
 
 /** Caches all paths of a store while a client pages through them, so that only the first page needs a scan. */
 export class PathIndex {
-  readonly #store: Pick<EntryStore, 'visit' | 'watch'>
+  readonly #store: Pick<EntryStore, 'visitPaths' | 'watch'>
   readonly #env: Pick<Env, 'setTimer'>
   readonly #maxCharacters: number
   #paths: Promise<SortedPaths | undefined> | undefined
@@ -20,7 +20,7 @@ export class PathIndex {
   #cancel: CancelTimer = () => undefined
 
   constructor(
-    store: Pick<EntryStore, 'visit' | 'watch'>,
+    store: Pick<EntryStore, 'visitPaths' | 'watch'>,
     env: Pick<Env, 'setTimer'>,
     maxCharacters = MAX_CHARACTERS,
   ) {
@@ -61,7 +61,7 @@ export class PathIndex {
       }
     })
     this.#unwatch = unwatch
-    await this.#store.visit(EVERYTHING, ({ path }) => {
+    await this.#store.visitPaths(EVERYTHING, (path) => {
       if (paths.characters <= this.#maxCharacters) paths.add(path)
     })
     for (const change of early) change(paths)

@@ -43,9 +43,11 @@ export class SortedPaths {
   add(path: string): void {
     const at = this.#isInChunk(this.#latest, path) ? this.#latest : this.#chunkOf(path)
     const chunk = this.#chunks[at] ?? (this.#chunks[at] = [])
-    const place = placeOf(chunk, path)
+    // A scan mostly appends, which needs no search.
+    const place = (chunk.at(-1) ?? '') < path ? chunk.length : placeOf(chunk, path)
     if (chunk[place] === path) return
-    chunk.splice(place, 0, path)
+    if (place === chunk.length) chunk.push(path)
+    else chunk.splice(place, 0, path)
     this.#latest = at
     if (chunk.length > MAX_CHUNK) this.#split(at, place)
     this.#count([path], 1)

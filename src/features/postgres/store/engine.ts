@@ -44,6 +44,7 @@ export async function openPostgresEngine(
     held: (path) => whole().held(path),
     scan: (range) => whole().scan(range),
     walk: (walk) => whole().walk(walk),
+    paths: (pattern) => whole().paths!(pattern),
     collections: (glob, limit) => whole().collections!(glob, limit),
     lengthOf: (...given) => copy.engine.lengthOf!(...given),
     write: (steps, shown) => sharing.write(steps, shown),
