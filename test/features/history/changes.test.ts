@@ -52,8 +52,73 @@ test('changes come in pages of 1,000 paths, and the last page has no successor',
     numbered('a', 1001).map((path) => entry(path, 2n)),
     { peer: 'shop' },
   )
-  expect(await changes(node, 'key=b')).toEqual({ changes: [], next: 1000 })
+  expect(await changes(node, 'origin=depot')).toEqual({ changes: [], next: 1000 })
   expect(await changes(node, 'after=1000')).toEqual({ changes: [expect.anything()] })
+})
+
+/** Follows `next` to the end. Resolves to the paths, and to the number of requests. */
+async function allChanges(node: Server, query: string) {
+  const paths: string[] = []
+  let requests = 0
+  for (let after: number | undefined = 0; after !== undefined; requests++) {
+    const page = await changes(node, `${query}&after=${after}`)
+    paths.push(...page.changes.map(({ path }) => path))
+    after = page.next
+  }
+  return { paths, requests }
+}
+
+async function mergeAt(node: Server, paths: readonly string[], time: bigint): Promise<void> {
+  await node.store.merge(
+    paths.map((path) => entry(path, time)),
+    { peer: 'shop' },
+  )
+}
+
+test.each([10, 3000])('the changes of a glob read none of %i other entries', async (count) => {
+  const node = await runningNode()
+  await mergeAt(node, [...numbered('sales', count), 'notes/old'], 2n)
+  await mergeAt(node, ['notes/b', 'notes/a'], 5n)
+  await node.store.merge([entry('notes/gone', 6n, { created: 0n, data: null })], { peer: 'shop' })
+  const feed = vi.spyOn(node.store, 'changesAfter')
+  const pages = vi.spyOn(node.store.pages, 'after')
+  expect(await allChanges(node, 'key=notes/*&since=5')).toEqual({
+    paths: ['notes/b', 'notes/a', 'notes/gone'],
+    requests: 1,
+  })
+  expect([feed.mock.calls.length, pages.mock.calls.length]).toEqual([0, 1])
+})
+
+test('the changes of a glob with more than a page come once each, in the order of the feed', async () => {
+  const node = await runningNode()
+  const notes = numbered('notes', 1200).reverse()
+  await mergeAt(node, numbered('sales', 2000), 2n)
+  await mergeAt(node, notes, 5n)
+  expect(await allChanges(node, 'key=notes/*')).toEqual({ paths: notes, requests: 2 })
+})
+
+test('a write during the search of a glob comes on the next page', async () => {
+  const node = await runningNode()
+  await mergeAt(node, ['notes/a', 'notes/b'], 2n)
+  const after = node.store.pages.after.bind(node.store.pages)
+  vi.spyOn(node.store.pages, 'after').mockImplementationOnce(async (...asked) => {
+    await mergeAt(node, ['notes/a'], 3n)
+    return after(...asked)
+  })
+  expect(await allChanges(node, 'key=notes/*')).toEqual({
+    paths: ['notes/b', 'notes/a'],
+    requests: 2,
+  })
+})
+
+test('the changes of a glob that is too large to search come from the feed', async () => {
+  const node = await runningNode()
+  await mergeAt(node, ['notes/a'], 2n)
+  const endless = vi
+    .spyOn(node.store.pages, 'after')
+    .mockResolvedValue({ placed: [], mark: 'more' })
+  expect(await allChanges(node, 'key=notes/*')).toEqual({ paths: ['notes/a'], requests: 1 })
+  expect(endless).toHaveBeenCalledTimes(100)
 })
 
 test('a page of changes ends after the path whose history fills it, and the next goes on there', async () => {
