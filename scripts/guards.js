@@ -23,10 +23,13 @@ export const GUARDS = {
   accounts: {
     files: [
       'src/features/accounts/server/{tokens,ids,verification,invite-links,deletion,guests,move-guest,encryption,route,operator,suspensions}.ts',
+      'src/features/accounts/server/hashing.ts',
+      'src/features/accounts/server/import/{batch,checks,hashes,passwords}.ts',
       'src/features/accounts/client/account.ts',
     ],
     tests: [
       'test/features/accounts/{access,addresses,codes,deletion,device,guests,move-guest,operator,options,suspensions}.test.ts',
+      'test/features/accounts/import/*.test.ts',
       'test/rules/accounts.test.ts',
     ],
   },

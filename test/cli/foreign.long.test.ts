@@ -84,6 +84,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['account', 'suspend', 'a'],
   ['account', 'resume', 'a'],
   ['account', 'delete', 'a'],
+  ['account', 'import', 'USERS'],
   ['account', 'restore-team', 'a', '--owner', 'b'],
   ['cluster', 'members'],
   ['cluster', 'join'],
@@ -151,9 +152,11 @@ describe('commands against servers that are not nodes, and with a wrong token', 
       FILE: join(dir, 'out'),
       ENTRIES: join(dir, 'entries'),
       RECORDS: join(dir, 'records.csv'),
+      USERS: join(dir, 'users.csv'),
     }
     writeFileSync(files['ENTRIES']!, '{"path":"a","created":1,"updated":0,"data":1}\n')
     writeFileSync(files['RECORDS']!, 'id\n1\n')
+    writeFileSync(files['USERS']!, 'email\nada@example.com\n')
     const url = addresses[kind] ?? (await nodeWithTokens(dir)).url
     const env = { SKERRY_TOKEN: 'another-token' }
     for (const args of COMMANDS) {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type * as account from '../../src/account.ts'
+import type * as betterAuth from '../../src/better-auth.ts'
 import type * as client from '../../src/client.ts'
 import type * as skerry from '../../src/index.ts'
 import type * as postgres from '../../src/postgres.ts'
@@ -38,6 +39,11 @@ export async function releasedClient(commit: Commit) {
 /** Loads `skerry/account` of 0.8.0. */
 export async function releasedAccount() {
   return (await import(`${folder}/account-abd2df5e.mjs`)) as typeof account
+}
+
+/** Loads `skerry/better-auth` of 0.8.0. */
+export async function releasedBetterAuth() {
+  return (await import(`${folder}/better-auth-abd2df5e.mjs`)) as typeof betterAuth
 }
 
 /** Loads `skerry/postgres` of 0.8.0. */

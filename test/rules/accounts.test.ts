@@ -5,6 +5,7 @@ import { OPERATOR, ROLES, signUp, startApp, tokenFileWith } from '../features/ac
 // Each route of `skerry account` needs all four permissions, has a limit, and refuses what it would ignore.
 
 const USER = { user: 'ada@example.com' }
+const BOB = { email: 'bob@example.com' }
 
 /** For each route, a valid body and its own invalid ones. */
 const ROUTES: Record<string, [valid: object, ...invalid: unknown[]]> = {
@@ -25,6 +26,18 @@ const ROUTES: Record<string, [valid: object, ...invalid: unknown[]]> = {
   resume: [USER, {}, { ...USER, reason: 'spam' }],
   delete: [USER, {}],
   'restore-team': [{ team: 'lost', owner: USER.user }, {}],
+  import: [
+    { users: [BOB] },
+    {},
+    { users: [null] },
+    { users: [{ id: 'bob' }] },
+    { users: [{ ...BOB, emailVerified: 'yes' }] },
+    { users: [{ ...BOB, role: 'admin' }] },
+    { users: [{ ...BOB, teams: ['north'] }] },
+    { users: [{ ...BOB, teams: Array(1001).fill({ id: 'north' }) }] },
+    { users: Array(101).fill(BOB) },
+    { users: [BOB], dryRun: 'yes' },
+  ],
 }
 
 test('each route is in the table', () => {
@@ -53,10 +66,11 @@ test.each(Object.entries(ROUTES))('%s', async (route, [body, ...invalid]) => {
   }
   expect(await statusOf('unknown', body)).toBe(401)
   for (const { token } of [ada, ...lacking]) expect(await statusOf(token, body)).toBe(403)
-  for (const bad of [{ ...body, dryRun: true }, { user: 1 }, { team: 'lost' }, ...invalid])
+  for (const bad of [{ ...body, force: true }, { user: 1 }, { team: 'lost' }, ...invalid])
     expect(await statusOf(OPERATOR, bad), JSON.stringify(bad)).toBe(400)
   expect(await statusOf(OPERATOR, body, '?dryRun')).toBe(400)
-  expect(await statusOf(OPERATOR, { user: 'x'.repeat(8192) })).toBe(413)
+  const limit = route === 'import' ? 1024 * 1024 : 8192
+  expect(await statusOf(OPERATOR, { user: 'x'.repeat(limit) })).toBe(413)
   expect(await ada.write()).toBe(200)
   expect(await statusOf(OPERATOR, body)).toBe(200)
 })

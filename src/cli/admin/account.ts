@@ -14,6 +14,8 @@ import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { escapeLine, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
+import { delimiterNamed, encodingNamed } from '../transfer/text-flags.ts'
+import type { ImportFlags } from './account-import/import.ts'
 
 type Found = AccountView | DeletedAccount
 
@@ -50,6 +52,15 @@ export function addAccount(program: Command): void {
   add('delete <user>', 'delete the account with this id or e-mail address, as its user would')
     .option(...YES_FLAG)
     .action(remove)
+  add('import <file>', 'import users with their password hashes and teams, from CSV or JSON')
+    .option('--verified', 'take all addresses as verified, whatever the file says')
+    .option('--firebase-config <file>', "a file with the hash_config of Firebase's console")
+    .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
+    .option('--encoding <name>', 'of a file that is not UTF-8, such as windows-1252', encodingNamed)
+    .option('--dry-run', 'check the file and show what it would do, write nothing')
+    .action(async (file: string, flags: ImportFlags) =>
+      (await import('./account-import/import.ts')).importAccounts(file, flags),
+    )
   add('restore-team <team>', 'recreate a team that was lost in a restore, under its old id')
     .requiredOption('--owner <user>', 'the id or e-mail address of its verified owner')
     .action(async (team: string, flags: RemoteFlags & { owner: string }) => {

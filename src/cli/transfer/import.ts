@@ -4,6 +4,7 @@ import { counted, countOf } from '../../core/fleet/format.ts'
 import { Bookmark } from './import/bookmark.ts'
 import { batchesOf } from './import/batches.ts'
 import { ImportRequests } from './import/requests.ts'
+import { delimiterNamed, encodingNamed } from './text-flags.ts'
 import { YES_FLAG } from '../confirm.ts'
 import { writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
@@ -138,22 +139,6 @@ function list(text: string, before: readonly string[] = []): readonly string[] {
 function lineNumber(text: string): number {
   if (/^[1-9]\d*$/.test(text)) return Number(text)
   throw new InvalidArgumentError('give the number of a line, counted from 1.')
-}
-
-function delimiterNamed(text: string): string {
-  if (text === 'tab' || text === '\\t') return '\t'
-  if (/^[^"\r\n]$/u.test(text)) return text
-  throw new InvalidArgumentError("give one character, such as ';', or the word tab.")
-}
-
-function encodingNamed(text: string): string {
-  try {
-    return new TextDecoder(text).encoding
-  } catch {
-    throw new InvalidArgumentError(
-      'give one such as utf-16, windows-1250, windows-1252 or shift_jis.',
-    )
-  }
 }
 
 async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {

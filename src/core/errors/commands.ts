@@ -38,6 +38,10 @@ export const commandErrors = {
     status: 409,
     message: (team: string, why: string) => `the team '${excerpt(team)}' is not restored: ${why}`,
   },
+  IMPORT_STOPPED: {
+    status: 409,
+    message: (why: string) => `the node imports no more accounts, since ${why}`,
+  },
   WITHHELD_UNKNOWN: {
     status: 404,
     message: (chosen: string, from?: string) =>

@@ -1,11 +1,13 @@
 import { anonymous } from 'better-auth/plugins/anonymous'
 import { expect, test } from 'vitest'
 import { moveGuest } from '../../../src/better-auth.ts'
+import type { ImportAnswer } from '../../../src/features/accounts/import-api.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { RECORD } from '../../../src/store/records.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
 import { account } from './commands.ts'
-import { type App, signUp, startApp, Visitor } from './scene.ts'
+import { importUsers, OLD, userNamed } from './import/scene.ts'
+import { type App, OPERATOR, signUp, startApp, Visitor } from './scene.ts'
 
 const postgres = withPostgres()
 
@@ -109,4 +111,28 @@ test("a guest's entries and files move, whichever server has taken them", async 
   expect((await text.get(`users/${ada.id}/card`))?.data).toBe('1')
   expect((await text.get(`users/${ada.id}/${guest.id}/card`))?.data).toBe('12345678901234567890')
   expect(await send(ada, `_skerry/files/users/${ada.id}/photo`)).toBe('a photo')
+})
+
+test('users who are imported at two servers at once exist once, and sign in at both', async () => {
+  const name = newName()
+  const [first, second] = [await serverOf(name), await serverOf(name)]
+  const users = ['ada', 'bob'].map((id) => userNamed(id, { teams: [{ id: 'north' }] }))
+  const answers = await Promise.all(
+    [first, second].map(async ({ url }) => {
+      const headers = { authorization: `Bearer ${OPERATOR}` }
+      const body = JSON.stringify({ users })
+      const answer = await fetch(`${url}/_skerry/accounts/import`, {
+        method: 'POST',
+        headers,
+        body,
+      })
+      return (await answer.json()) as ImportAnswer
+    }),
+  )
+  const outcomes = answers.flatMap(({ results }) => results.map(({ outcome }) => outcome))
+  expect(outcomes.sort()).toEqual(['added', 'added', 'unchanged', 'unchanged'])
+  for (const server of [second, first])
+    expect(await (await new Visitor(server, 'ada').signIn(OLD)).write('trips/north/a')).toBe(200)
+  for (const server of [first, second, await serverOf(name)])
+    expect((await importUsers(server, users)).stderr).toContain('the old hashes of 1 user.')
 })

@@ -11,6 +11,7 @@ import { encryptionPlugin } from './encryption.ts'
 import { withGuests } from './guests.ts'
 import { hashingPlugin } from './hashing.ts'
 import { idsPlugin } from './ids.ts'
+import type { ImportedPasswords } from './import/passwords.ts'
 import { inviteLinksPlugin, type TeamApi } from './invite-links.ts'
 import type { MailFailures } from './mail-failures.ts'
 import { watchingSenders } from './mail-senders.ts'
@@ -34,6 +35,7 @@ interface Parts {
   readonly env: Env
   readonly database: Database
   readonly tokens: AccountTokens
+  readonly imported: ImportedPasswords
   readonly mails: MailFailures
   /** Undefined if the app has turned the rate limits off. */
   readonly mailboxes: Mailboxes | undefined
@@ -42,7 +44,7 @@ interface Parts {
 /** Configures Better Auth for a node. */
 export async function createAuth(
   given: AccountOptions,
-  { env, database, tokens, mails, mailboxes }: Parts,
+  { env, database, tokens, imported, mails, mailboxes }: Parts,
 ): Promise<Auth> {
   const options = toleratingStaleCookies(
     withGuests(watchingSenders(given, mails, mailboxes), database),
@@ -83,7 +85,7 @@ export async function createAuth(
       },
     },
     plugins: [
-      hashingPlugin(),
+      hashingPlugin(imported),
       ...(options.plugins ?? []),
       callerPlugin(),
       idsPlugin(database.tables, secret),

@@ -5,6 +5,7 @@ import type { DeleteTrigger } from './database/constraints.ts'
 import type { Draft } from './database/draft.ts'
 import { CHARGED_TO, type Row, type RowChange, type Tables } from './database/tables.ts'
 import { linkOf, passMemberships } from './guests.ts'
+import { RECEIPTS } from './import/receipts.ts'
 import { resume } from './suspensions.ts'
 import { rolesOfMember } from './tokens.ts'
 
@@ -27,6 +28,7 @@ export function deleteTrigger({
     }
     if (model === 'organization') return
     resume(draft, id)
+    if (draft.having(RECEIPTS, 'id', id).length > 0) draft.put(RECEIPTS, id, undefined)
     if (link) passMemberships(draft, constraints, { from: id, to: link.linkedTo, ownerRole })
     // Better Auth keeps even answered invitations, and with them the address.
     if (emailVerified)

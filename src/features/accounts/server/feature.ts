@@ -12,12 +12,14 @@ import { Cleaner } from './cleaner.ts'
 import { Database } from './database/database.ts'
 import { refuseDeletedIds } from './deletion.ts'
 import { Directory } from './directory.ts'
+import { Importer } from './import/importer.ts'
+import { ImportedPasswords } from './import/passwords.ts'
 import { Limits } from './limits.ts'
 import { MailFailures } from './mail-failures.ts'
 import { Mailboxes } from './mailboxes.ts'
 import { addAccountMetrics } from './metrics.ts'
 import { AccountOperator } from './operator.ts'
-import { operations, operatorRoutes } from './operator-routes.ts'
+import { importRoute, operations, operatorRoutes } from './operator-routes.ts'
 import { type AccountOptions, pluginIn } from './options.ts'
 import { authRoute } from './route.ts'
 import { Shares } from './shares.ts'
@@ -65,10 +67,20 @@ export async function openAccounts(
     )
   const mailboxes =
     options.rateLimit?.enabled === false ? undefined : new Mailboxes(env, warnOfMail)
-  const auth = await createAuth(options, { env, database, tokens, mails, mailboxes })
+  const imported = new ImportedPasswords(database, (error) =>
+    warnOperator(
+      context.options.logger,
+      { err: error },
+      `an imported password hash was not replaced: ${messageOf(error)}`,
+    ),
+  )
+  // Other servers of the store may commit while Better Auth starts.
+  tables.onChange = (changes) => imported.follow(changes)
+  const auth = await createAuth(options, { env, database, tokens, imported, mails, mailboxes })
   const { adapter } = await auth.$context
   const cleaner = new Cleaner({ node, context, database, adapter, onDeleted: options.onDeleted })
   tables.onChange = (changes) => {
+    imported.follow(changes)
     if (changes.some(({ model, after }) => model === 'member' || (model === 'session' && !after)))
       authentication.endWithdrawn()
     if (changes.some(({ model, after }) => model === 'deleted' && after?.['isDue'])) cleaner.wake()
@@ -86,6 +98,10 @@ export async function openAccounts(
   const teams = plugin && (plugin.options ?? {})
   const directory = new Directory({ tables, hasBans, quota: node.state.text.parts.quota })
   const operator = new AccountOperator({ auth, database, authentication, directory, teams })
+  const importer = new Importer(
+    { auth, database, authentication, tokens, passwords: imported },
+    options,
+  )
   node.use({
     name: 'accounts',
     operations,
@@ -97,6 +113,9 @@ export async function openAccounts(
         operatorRoutes(scope, operator),
       )
       void app.register(routes)
+      void app.register(
+        namedPlugin('account import', async (scope) => importRoute(scope, importer)),
+      )
     },
     status: () => ({ users: limits.users, pendingDeletions: cleaner.due.length }),
     diagnose: () => ({ findings: [...findings(node.id, cleaner, limits, mails)] }),

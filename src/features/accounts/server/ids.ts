@@ -6,6 +6,11 @@ import { sign } from './signature.ts'
 
 const ID_BYTES = 16
 
+/** @param turn the number of earlier ids of this address that are taken */
+export function deriveId(secret: string, email: string, turn: number): string {
+  return sign(secret, `id ${turn} ${email}`, 'hex').slice(0, 2 * ID_BYTES)
+}
+
 /**
  * Derives the id of a user from a verified address, so that one who was lost in a restore gets it again, and their
  * devices find their data. Until the address is verified, such a user `isPending`, and gets no session.
@@ -13,7 +18,7 @@ const ID_BYTES = 16
 export function idsPlugin(tables: Tables, secret: string): BetterAuthPlugin {
   function freeIdOf(email: string): string {
     for (let turn = 0; ; turn++) {
-      const id = sign(secret, `id ${turn} ${email}`, 'hex').slice(0, 2 * ID_BYTES)
+      const id = deriveId(secret, email, turn)
       if (!tables.get('user', id) && !tables.get('deleted', id)) return id
     }
   }

@@ -42,9 +42,11 @@ export class Limits {
   }
 
   admit(changes: readonly RowChange[]): void {
+    const added = changes.filter(({ model, before, after }) => model === 'user' && !before && after)
     const isOver = ({ model, before, after }: RowChange): boolean => {
       if (model === 'deleted' || sizeOf(after) <= sizeOf(before)) return false
-      if (model === 'user' && !before && this.#hasUsers(this.#maxUsers)) return true
+      if (model === 'user' && !before && this.#hasUsers(this.#maxUsers + 1 - added.length))
+        return true
       return this.#tables.of(model).characters >= this.maxCharacters
     }
     if (!changes.some(isOver)) return

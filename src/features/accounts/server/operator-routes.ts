@@ -1,11 +1,14 @@
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Demand } from '../../../server/access/policy.ts'
 import { JSON_BODY, type Operation } from '../../../server/operation.ts'
 import { bodyFields } from '../../../server/operator/body.ts'
 import { readBodiesAsJson } from '../../../server/rest/body.ts'
+import { MAX_IMPORT_BYTES } from '../import-api.ts'
 import { MAX_PAGE_ACCOUNTS, MAX_REASON_LENGTH, MAX_SEARCH_LENGTH } from '../operator-api.ts'
+import type { Importer } from './import/importer.ts'
+import { parseUsers } from './import/request.ts'
 import type { AccountOperator } from './operator.ts'
 
 const MAX_BODY_BYTES = 8192
@@ -32,6 +35,10 @@ export const operations = {
   'POST /_skerry/accounts/resume': operation('ends the suspension of `user`.'),
   'POST /_skerry/accounts/delete': operation('deletes the account of `user`.'),
   'POST /_skerry/accounts/restore-team': operation('recreates a lost `team` for `owner`.', 409),
+  'POST /_skerry/accounts/import': operation(
+    'imports `users`, or only checks them with `dryRun`.',
+    409,
+  ),
 }
 
 /** Adds the routes of `skerry account`. All take a body, which keeps addresses out of the logs of proxies. */
@@ -39,10 +46,9 @@ export function operatorRoutes(app: FastifyInstance, operator: AccountOperator):
   readBodiesAsJson(app, MAX_BODY_BYTES)
   const options = { config: { access }, bodyLimit: MAX_BODY_BYTES }
   const add = (name: string, names: string[], act: (fields: Fields) => Promise<object>) =>
-    app.post<{ Body: Buffer | undefined }>(`/_skerry/accounts/${name}`, options, (request) => {
-      if (request.url.includes('?')) throw skerryError('REQUEST_INVALID', 'it takes no query')
-      return act(bodyFields(request.body, names, true))
-    })
+    app.post<Posted>(`/_skerry/accounts/${name}`, options, (request) =>
+      act(readFields(request, names)),
+    )
   add('list', ['search', 'suspended', 'heaviest', 'page', 'limit'], (fields) =>
     operator.list({
       search: shortText(fields, 'search', MAX_SEARCH_LENGTH),
@@ -63,7 +69,23 @@ export function operatorRoutes(app: FastifyInstance, operator: AccountOperator):
   )
 }
 
+/** Adds the route of `skerry account import`. It needs a scope of its own, for its larger bodies. */
+export function importRoute(app: FastifyInstance, importer: Importer): void {
+  readBodiesAsJson(app, MAX_IMPORT_BYTES)
+  const options = { config: { access }, bodyLimit: MAX_IMPORT_BYTES }
+  app.post<Posted>('/_skerry/accounts/import', options, (request) => {
+    const fields = readFields(request, ['users', 'dryRun'])
+    return importer.import(parseUsers(fields['users']), flag(fields, 'dryRun') ?? false)
+  })
+}
+
 type Fields = Record<string, unknown>
+type Posted = { Body: Buffer | undefined }
+
+function readFields({ url, body }: FastifyRequest<Posted>, names: readonly string[]): Fields {
+  if (url.includes('?')) throw skerryError('REQUEST_INVALID', 'it takes no query')
+  return bodyFields(body, names, true)
+}
 
 const invalid = (name: string, kind: string) =>
   skerryError('REQUEST_INVALID', `send ${name} as ${kind}`)

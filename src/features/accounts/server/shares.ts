@@ -7,7 +7,7 @@ const MAX_SESSIONS = 100
 const MAX_USER_AGENT_LENGTH = 512
 
 /** Each request of a user works out the permissions of all their teams. */
-const MAX_MEMBERSHIPS = 1000
+export const MAX_MEMBERSHIPS = 1000
 
 /** The part of a table's room that one caller may fill. */
 const TABLE_SHARE = 1 / 32

@@ -83,6 +83,12 @@ export class AccountTokens implements AccountSource {
     return suspensionOf(tables, id) !== undefined || (this.#parts.hasBans && isBanned(user))
   }
 
+  /** True if a user or token of the token file has this id. An account with it gets no access. */
+  isInTokenFile(id: string): boolean {
+    const { usersById, file } = this.#parts.authentication.file!
+    return usersById.has(id) || (file.tokens ?? []).some(({ name }) => name === id)
+  }
+
   #signed(claims: string): string {
     return `${HEADER}${claims}.${sign(this.#secret, HEADER + claims)}`
   }
@@ -154,8 +160,8 @@ export class AccountTokens implements AccountSource {
 
   /** Returns undefined if the token file uses the id. */
   #permissionsOf(id: string, roles: readonly string[]): Permission[] | undefined {
-    const { usersById, file } = this.#parts.authentication.file!
-    if (usersById.has(id) || file.tokens?.some(({ name }) => name === id)) return undefined
+    if (this.isInTokenFile(id)) return undefined
+    const { file } = this.#parts.authentication.file!
     return roles.flatMap((role) => roleOf(file.roles ?? {}, role))
   }
 }

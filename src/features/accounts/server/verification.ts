@@ -19,6 +19,7 @@ import { parseCookies } from 'better-auth/cookies'
 import { generateRandomString, verifyJWT } from 'better-auth/crypto'
 import type { Database } from './database/database.ts'
 import type { Row, Tables } from './database/tables.ts'
+import { RECEIPTS } from './import/receipts.ts'
 import { isSame, sign } from './signature.ts'
 
 type Call = GenericEndpointContext
@@ -147,6 +148,18 @@ export function verificationPlugin(tables: Tables): BetterAuthPlugin {
       await context.runInBackgroundOrAwait(sendVerificationEmailFn(call, pending.user))
   })
 
+  /** No browser has chosen an imported password. So one that knows it counts, as in a repeated sign-up. */
+  const adoptImported = createAuthMiddleware(async (call) => {
+    const { returned, newSession } = call.context
+    const isRight = isAPIError(returned)
+      ? returned.body?.code === 'EMAIL_NOT_VERIFIED'
+      : !!newSession
+    const user = isRight ? userAt((call.body as { email: string }).email) : undefined
+    if (!user || user['emailVerified'] || !tables.get(RECEIPTS, user.id)) return
+    const credential = credentialsOf(user.id).find(({ password }) => password)
+    if (credential) giveProof(call, credential)
+  })
+
   /** Otherwise the owner of an address would give it to another's account, just by opening the mail's link. */
   const guardNewAddress = createAuthMiddleware(async (call) => {
     const link = await linkIn(call)
@@ -184,6 +197,7 @@ export function verificationPlugin(tables: Tables): BetterAuthPlugin {
       before: [{ matcher: at('/verify-email'), handler: guardNewAddress }],
       after: [
         { matcher: at('/sign-up/email'), handler: repeatSignUp },
+        { matcher: at('/sign-in/email'), handler: adoptImported },
         { matcher: at('/verify-email'), handler: askForPassword },
       ],
     },

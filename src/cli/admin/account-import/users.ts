@@ -1,0 +1,104 @@
+import { isDeepStrictEqual } from 'node:util'
+import { excerpt } from '../../../core/errors/excerpt.ts'
+import type { ImportedTeam, ImportedUser } from '../../../features/accounts/import-api.ts'
+import { lineFault } from '../../transfer/import/row.ts'
+import { chooseColumns, type Columns } from './columns.ts'
+import { readFirebaseConfig } from './firebase.ts'
+import { type ReadFlags, readUserRecords, type Refusal } from './records.ts'
+import { parseUser, RecordFault } from './user.ts'
+
+export interface FileFlags extends ReadFlags {
+  readonly verified?: true
+  readonly firebaseConfig?: string
+}
+
+export interface UserLine {
+  readonly line: number
+  readonly user: ImportedUser
+}
+
+export interface UserFile {
+  readonly columns: Columns
+  readonly users: readonly UserLine[]
+  readonly refusals: readonly Refusal[]
+  /** The number of users whom the other system has deleted. */
+  readonly deleted: number
+}
+
+/**
+ * Reads the users of a file.
+ * @throws SKERRY_FILE_FAILED, or SKERRY_FILE_INVALID for a fault that concerns more than one user
+ */
+export async function readUsers(file: string, flags: FileFlags): Promise<UserFile> {
+  const { firebaseConfig, verified: isVerified = false } = flags
+  const firebaseHash = firebaseConfig ? await readFirebaseConfig(firebaseConfig) : undefined
+  const all = await readUserRecords(file, flags)
+  const records = all.filter((record) => 'fields' in record)
+  const refusals = all.filter((record) => 'why' in record)
+  const columns = chooseColumns(records)
+  if (records.length > 0 && columns.email.length === 0)
+    throw lineFault(
+      file,
+      1,
+      "no field is named 'email'; CSV needs a header, so export JSON from Firebase",
+    )
+  const lines: UserLine[] = []
+  let deleted = 0
+  for (const record of records) {
+    try {
+      const user = parseUser(record, { columns, firebaseHash, isVerified })
+      if (user) lines.push({ line: record.line, user })
+      else deleted++
+    } catch (error) {
+      if (!(error instanceof RecordFault)) throw error
+      refusals.push({ line: record.line, why: error.message })
+    }
+  }
+  assertSeparateIds(lines, file)
+  const merged = mergeRepeats(lines)
+  return { columns, users: merged.users, refusals: [...refusals, ...merged.refusals], deleted }
+}
+
+/** Tables with serial ids have a user 1 and a team 1. The node would take whichever comes first, and for good. */
+function assertSeparateIds(lines: readonly UserLine[], file: string): void {
+  const ids = new Set(lines.map(({ user }) => user.id))
+  for (const { line, user } of lines) {
+    const team = user.teams?.find(({ id }) => ids.has(id))
+    if (team === undefined) continue
+    const id = excerpt(team.id)
+    const why = `a user and a team both have the id '${id}'; give all teams a prefix, as in 'team-${id}'`
+    throw lineFault(file, line, why)
+  }
+}
+
+/** Merges the rows that a join gives for each team of a user. Refuses all rows that disagree, since any may be right. */
+function mergeRepeats(lines: readonly UserLine[]): { users: UserLine[]; refusals: Refusal[] } {
+  const byEmail = Map.groupBy(lines, ({ user }) => user.email)
+  const byId = Map.groupBy(lines, ({ user }) => user.id ?? user.email)
+  const users: UserLine[] = []
+  const refusals: Refusal[] = []
+  for (const own of byEmail.values()) {
+    const { line, user } = own[0]!
+    const related = [...own, ...byId.get(user.id ?? user.email)!]
+    const rival = related.find((other) => !isSameUser(other.user, user))
+    if (rival === undefined) {
+      const teams = mergeTeams(own.flatMap((each) => each.user.teams ?? []))
+      users.push({ line, user: { ...user, teams } })
+      continue
+    }
+    const why = `lines ${line} and ${rival.line} have the same id or address, but differ`
+    for (const each of own) refusals.push({ line: each.line, why })
+  }
+  return { users, refusals }
+}
+
+function isSameUser(a: ImportedUser, b: ImportedUser): boolean {
+  return a === b || isDeepStrictEqual({ ...a, teams: [] }, { ...b, teams: [] })
+}
+
+function mergeTeams(teams: readonly ImportedTeam[]): ImportedTeam[] {
+  return Array.from(Map.groupBy(teams, ({ id }) => id).values(), (same) => ({
+    ...same[0]!,
+    role: [...new Set(same.map(({ role = 'member' }) => role))].join(),
+  }))
+}
