@@ -16,6 +16,8 @@ const MAX_CHARACTERS = MAX_GROUPS * MAX_KEY_CHARACTERS
 
 /** The groups that share their values of the first fields. Only a leaf has a total. */
 interface Branch<Total> {
+  /** The length of the texts among those values. */
+  readonly characters: number
   next?: Map<Key, Branch<Total>>
   total?: Total
 }
@@ -26,12 +28,12 @@ export function countedFields({ groupBy, sum }: CountQuery): string[] {
 }
 
 /** The groups of a count, by the values of one field or several. */
-export class Groups<Total> {
+export class Groups<Total extends { add(amount: number): void }> {
   readonly #groupBy: string | readonly string[]
   readonly #fields: readonly string[]
   readonly #newTotal: () => Total
   readonly #refuse: (why: string) => never
-  readonly #root: Branch<Total> = {}
+  readonly #root: Branch<Total> = { characters: 0 }
   #size = 0
   #characters = 0
 
@@ -47,21 +49,24 @@ export class Groups<Total> {
     if (new Set(this.#fields.map(canonical)).size < length) this.#refuse('name each field once')
   }
 
-  /** Returns the totals of the groups in which an entry counts, and adds the groups that are new. */
-  totalsFor(fields: Fields): Total[] {
-    const values = this.#fields.map((field) => readValues(fields, field))
-    if (values.length > 1) this.#assertCombinable(fields, values)
-    const totals: Total[] = []
-    const descend = (branch: Branch<Total>, depth: number, characters: number): void => {
-      if (depth === values.length) return void totals.push((branch.total ??= this.#add(characters)))
-      const next = (branch.next ??= new Map<Key, Branch<Total>>())
-      for (const key of values[depth]!) {
-        if (!next.has(key)) next.set(key, {})
-        descend(next.get(key)!, depth + 1, characters + (typeof key === 'string' ? key.length : 0))
+  /** Adds an entry's amount to each group in which it counts. */
+  add(fields: Fields, amount: number): void {
+    if (this.#fields.length > 1) this.#assertCombinable(fields)
+    this.#addBelow(this.#root, 0, fields, amount)
+  }
+
+  #addBelow(branch: Branch<Total>, depth: number, fields: Fields, amount: number): void {
+    if (depth === this.#fields.length)
+      return (branch.total ??= this.#startGroup(branch.characters)).add(amount)
+    const next = (branch.next ??= new Map<Key, Branch<Total>>())
+    for (const key of readValues(fields, this.#fields[depth]!)) {
+      let child = next.get(key)
+      if (child === undefined) {
+        child = { characters: branch.characters + (typeof key === 'string' ? key.length : 0) }
+        next.set(key, child)
       }
+      this.#addBelow(child, depth + 1, fields, amount)
     }
-    descend(this.#root, 0, 0)
-    return totals
   }
 
   /** Lists the groups by the value of the first field, then by that of the second, and so on. */
@@ -83,8 +88,7 @@ export class Groups<Total> {
     return { values: Object.fromEntries(named.filter(([, value]) => value !== undefined)) }
   }
 
-  /** @param characters the length of the group's texts */
-  #add(characters: number): Total {
+  #startGroup(characters: number): Total {
     if (++this.#size > MAX_GROUPS)
       this.#refuse(`it has more than ${MAX_GROUPS} values; narrow it with where`)
     this.#characters += characters
@@ -94,13 +98,17 @@ export class Groups<Total> {
     return this.#newTotal()
   }
 
-  #assertCombinable(fields: Fields, values: readonly (readonly Key[])[]): void {
-    const lengths = values.map(({ length }) => length).filter((length) => length > 1)
+  #assertCombinable(fields: Fields): void {
+    const composites = this.#fields.filter((field) => fields(field) === COMPOSITE)
+    if (composites.length < 2) return
+    const lengths = composites
+      .map((field) => readValues(fields, field).length)
+      .filter((length) => length > 1)
     if (lengths.length > 1 && lengths.reduce((all, length) => all * length) > MAX_COMBINATIONS)
       this.#refuse(`the arrays of one entry have more than ${MAX_COMBINATIONS} combinations`)
     // The article of one line of an order would be paired with the colour of another.
-    const parents = this.#fields
-      .filter((field) => fields(field) === COMPOSITE && fields.whole!(field).isInArray)
+    const parents = composites
+      .filter((field) => fields.whole!(field).isInArray)
       .map((field) => namesOf(field)[0])
     const shared = parents.find((parent, at) => parents.indexOf(parent) < at)
     if (shared !== undefined)

@@ -23,8 +23,7 @@ export class Tally {
     const key = sum === undefined ? 0 : fields(sum)
     const amount = typeof key === 'number' || typeof key === 'bigint' ? Number(key) : 0
     this.#all.add(amount)
-    if (this.#groups === undefined) return
-    for (const total of this.#groups.totalsFor(fields)) total.add(amount)
+    this.#groups?.add(fields, amount)
   }
 
   result(source: Source, hints: readonly string[] = []): Count {
