@@ -41,6 +41,10 @@ export const GUARDS = {
     files: ['src/features/webhooks/{position,webhook}.ts'],
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
   },
+  tasks: {
+    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{entries,ending}.ts'],
+    tests: ['test/features/tasks/{cron,guards,losses,running}.test.ts'],
+  },
   presence: {
     files: ['src/features/presence/server/access.ts'],
     tests: ['test/features/presence/{access,rooms}.test.ts'],

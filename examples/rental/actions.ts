@@ -21,16 +21,26 @@ export const book = action({
     if (clash) call.refuse(`${data.name} is booked from ${clash.data.from} to ${clash.data.to}`)
     const cents = data.centsPerDay * ((Date.parse(to) - Date.parse(from)) / DAY_MS + 1)
     const booking = { customer, item, from, to, cents, isInvoiced: false }
-    return [{ op: 'set', path: `${at}/bookings/${id}`, data: booking }]
+    const dueAt = Date.parse(from) - DAY_MS
+    const reminder = { op: 'set', path: `${at}/reminders/${id}`, data: { dueAt } } as const
+    return [
+      { op: 'set', path: `${at}/bookings/${id}`, data: booking },
+      ...(dueAt > Date.now() ? [reminder] : []),
+    ]
   },
 })
 
 export const cancel = action({
   schema: Call,
   async run(read, { id }, call) {
-    const booking = await read.get(`companies/${companyOf(call)}/bookings/${id}`)
+    const at = `companies/${companyOf(call)}` as const
+    const booking = await read.get(`${at}/bookings/${id}`)
     if (booking?.data.isInvoiced) call.refuse('the booking has an invoice')
-    return booking ? [{ op: 'delete', path: booking.path }] : []
+    if (!booking) return []
+    return [
+      { op: 'delete', path: booking.path },
+      { op: 'delete', path: `${at}/reminders/${id}` },
+    ]
   },
 })
 

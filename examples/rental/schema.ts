@@ -35,6 +35,8 @@ export type Paths = {
   'companies/*/bookings/*': Booking
   /** An invoice has the id of its booking. */
   'companies/*/invoices/*': { number: number; customer: string; cents: number }
+  /** A scheduled task, with the id of its booking. */
+  'companies/*/reminders/*': { dueAt: number }
   /** The calls of each action. */
   'companies/*/calls/*/*': unknown
 }

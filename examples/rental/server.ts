@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { createServer, defineFilters, hashPassword, typedState } from 'skerry'
+import { createServer, defineFilters, defineTask, hashPassword, typedState } from 'skerry'
 import {
   book,
   cancel,
@@ -28,6 +28,18 @@ const actions = {
   'companies/*/calls/remove-item/*': removeItem,
   'companies/*/calls/change-item/*': changeItem,
 }
+
+/** Reminds a customer on the day before a booking. A restore may bring back the reminder of a cancelled one. */
+const remind = defineTask<Paths, 'companies/*/reminders/*'>()({
+  async effect(read, _data, { path }) {
+    const [, company, , id] = path.split('/')
+    const booking = await read.get(`companies/${company}/bookings/${id}`)
+    if (!booking) return
+    const customer = await read.get(`companies/${company}/customers/${booking.data.customer}`)
+    // A real app sends a mail here, and gives its provider the task's `key`.
+    console.log(`Dear ${customer?.data.name}, your booking begins on ${booking.data.from}.`)
+  },
+})
 
 // Clerks change bookings and invoices only by calling actions.
 const clerk = [
@@ -66,6 +78,10 @@ const node = await createServer({
   port: Number(process.env.PORT ?? 8800),
   index: { 'companies/*/bookings/*': ['item', 'customer'], 'companies/*/invoices/*': ['number'] },
   actions,
+  tasks: {
+    'companies/*/reminders/*': remind,
+    'jobs/invoices': { cron: '0 2 * * *', timeZone: 'UTC', effect: invoiceEndedBookings },
+  },
   filters: defineFilters<Paths>()({
     'companies/*/customers/*': { schema: Customer },
     'companies/*/items/*': { schema: Item },
@@ -75,7 +91,7 @@ const node = await createServer({
 const state = typedState<Paths>(node.state)
 
 /** The nightly job. It checks each booking again in a transaction, since a clerk may have been faster. */
-async function invoiceEndedBookings() {
+async function invoiceEndedBookings(): Promise<void> {
   const today = new Date().toISOString().slice(0, 10)
   const where = { to: { lt: today }, isInvoiced: false }
   for (const { path, index } of await state.list('companies/*/bookings/*', { where })) {
@@ -83,12 +99,6 @@ async function invoiceEndedBookings() {
     await state.transaction(async (read) => (await invoiceWrites(read, company, index)) ?? [])
   }
 }
-
-// Running each hour also covers a night in which the node was down, and bookings that arrive late.
-// After a restore, transactions fail until the operator resumes them, and the node must start all the same.
-const runJob = () => invoiceEndedBookings().catch(console.error)
-await runJob()
-setInterval(() => void runJob(), HOUR_MS).unref()
 
 await node.listen()
 process.once('SIGINT', () => void node.close())

@@ -64,6 +64,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['devices'], load: async () => (await import('./admin/devices.ts')).addDevices },
     { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },
     { names: ['webhook'], load: async () => (await import('./admin/webhook.ts')).addWebhook },
+    { names: ['task'], load: async () => (await import('./admin/task.ts')).addTask },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },
     {
       names: ['forget', 'withheld'],

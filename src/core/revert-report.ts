@@ -31,6 +31,8 @@ export interface RevertPage {
   readonly onlyReverts: number
   /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
   readonly evicted: readonly string[]
+  /** The globs of scheduled tasks, which the revert has skipped. */
+  readonly tasks?: readonly string[] | undefined
   readonly next?: string
 }
 

@@ -122,6 +122,8 @@ export interface BuiltInFeature extends Feature {
   collectFilesOf?(user: string): Promise<void>
   /** Lists those of the users who have sent a file, or a part of one, that the node still has. */
   findFileSenders?(users: readonly string[]): Promise<string[]>
+  /** Counts the scheduled tasks that this node runs once it is not paused, apart from those for later times. */
+  countDueTasks?(): Promise<number>
   migrationReports?(): readonly MigrationReport[]
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]

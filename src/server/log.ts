@@ -15,10 +15,15 @@ export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
   }
 }
 
-/** Reports why an action has failed: to the log, or without a logger as a process warning. Its caller is not told. */
-export function logFailedAction(logger: Logger | undefined, path: string, error: unknown): void {
-  if (logger) logger.error({ err: error, path }, 'an action failed')
-  else warnProcess(`an action failed at ${JSON.stringify(path)}: ${inspect(error)}`)
+/** Reports a failure of which no caller learns the cause: to the log, or without a logger as a process warning. */
+export function logAppError(
+  logger: Logger | undefined,
+  message: string,
+  path: string,
+  error: unknown,
+): void {
+  if (logger) logger.error({ err: error, path }, message)
+  else warnProcess(`${message} at ${JSON.stringify(path)}: ${inspect(error)}`)
 }
 
 /** Warns of a risk to data: in the log, or without a logger as a process warning. */

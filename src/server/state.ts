@@ -11,7 +11,7 @@ import type { Store } from '../store/store.ts'
 import type { Conflict } from '../sync/options.ts'
 import type { Principal } from './access/access.ts'
 import { isNode } from './access/policy.ts'
-import { logFailedAction, silent, warnOperator } from './log.ts'
+import { logAppError, silent, warnOperator } from './log.ts'
 import { mergeWarning } from './merge-warning.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -43,8 +43,9 @@ export function stateOn(
     quota: options.quota && new Quota(options.quota, env, (writer) => isNode(writer as Principal)),
     filters,
     actions: options.actions,
+    tasks: Object.keys(options.tasks),
     pause: new ActionPause(store, env, options.pauseActions),
-    actionFailed: ({ path, error }) => logFailedAction(options.logger, path, error),
+    actionFailed: ({ path, error }) => logAppError(options.logger, 'an action failed', path, error),
     history: options.askedHistory,
     merge: options.merge,
     static: options.static,

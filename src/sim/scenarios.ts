@@ -25,6 +25,7 @@ import { rotationScene } from './scenes/rotation.ts'
 import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
+import { tasksScenario } from './tasks/scenario.ts'
 import { carersScenario } from './tills/carers.ts'
 import { encryptedTillsScenario, quotasScenario, tillsScenario } from './tills/season.ts'
 import { conflictsScenario } from './tills/conflicts.ts'
@@ -92,6 +93,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     pagesScenario,
     copiesScenario(),
     actionsScenario(),
+    tasksScenario(),
     replacementScenario(),
     rolloutScenario(),
     userScenario,

@@ -61,11 +61,15 @@ export class ActionPause {
     this.#readAt = this.losses.revision
   }
 
-  /** @throws SKERRY_ACTIONS_PAUSED */
-  assertRunning(): void {
+  refreshIfStale(): void {
     // Other servers of a shared store change its records too.
     const isCurrent = this.#readAt === this.losses.revision && this.#store.lead === undefined
     if (!isCurrent || this.#isRestored) this.refresh()
+  }
+
+  /** @throws SKERRY_ACTIONS_PAUSED */
+  assertRunning(): void {
+    this.refreshIfStale()
     if (this.cause === undefined) return
     this.hasRefused = true
     throw skerryError('ACTIONS_PAUSED')

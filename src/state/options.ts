@@ -35,6 +35,8 @@ export interface StateOptions {
   readonly filters?: Filters
   /** Actions by the glob of their calls. Default none. */
   readonly actions?: Actions | undefined
+  /** The paths and globs of scheduled tasks. Default none. */
+  readonly tasks?: readonly string[]
   /** Refuses actions and transactions during a recovery. Default: they always run. */
   readonly pause?: ActionPause | undefined
   /** Called for each call of an action that fails, but not for one that is refused. */

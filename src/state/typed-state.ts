@@ -52,7 +52,7 @@ interface AnyWrite<T> extends Condition, Matching<T> {
 }
 
 /** The paths and fields of the writes `W` that `S` lacks. As a type, the key `shops/*` also admits deeper paths. */
-type Misspelt<S, W> = W extends { readonly path: infer P }
+export type Misspelt<S, W> = W extends { readonly path: infer P }
   ? [DataAt<S, P>] extends [never]
     ? P
     : UnknownFields<W, AnyWrite<DataAt<S, P>>>

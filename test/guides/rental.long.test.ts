@@ -48,6 +48,20 @@ const press = (...where: Parameters<typeof buttonIn>) => buttonIn(...where).clic
 
 const shows = (page: Page, text: string) => page.getByText(text).first().waitFor(PATIENT)
 
+/** Adds an operator to the token file of a stopped app, and returns their environment. */
+async function addOperator(dir: string) {
+  const tokenFile = join(dir, 'rental/tokens.json')
+  const everything = ['--admin', '--read', '**', '--write', '**', '--delete', '**']
+  const added = await run(['token', 'add', 'operator', ...everything, '--token-file', tokenFile])
+  return { SKERRY_TOKEN: added.stdout.trim() }
+}
+
+/** Runs a scheduled task now, once the node has set its entry. */
+const runTask = (path: string, url: URL, operator: Record<string, string>) =>
+  expect
+    .poll(() => run(['task', 'retry', path, '--url', url.href], operator))
+    .toMatchObject({ code: 0 })
+
 /** Starts the app with two customers and a saw. */
 async function rental() {
   const dir = scratchDir()
@@ -127,7 +141,7 @@ test('two clerks book one item offline, and one is told why not', async (context
 test('a clerk invoices, cancels and removes, and the job invoices the rest', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, signIn, signInAt, stop, restart, failures } = await rental()
+  const { ada, dir, signIn, signInAt, stop, restart, failures } = await rental()
   await book(ada, 'Kai', '2020-01-02', '2020-01-01')
   await ada.getByText('Last daymust not be before the first day').waitFor()
   await submit(ada, 'Add item', { Name: ' ', 'Cents a day': '0' })
@@ -182,7 +196,15 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   await shows(ada, 'online, 0 unsent')
 
   await stop()
-  await restart()
+  const operator = await addOperator(dir)
+  const { url, output } = await restart()
+  // One booking was past, and one is cancelled.
+  const listed = await run(['list', 'companies/*/reminders/*', '--url', url.href], operator)
+  const [reminder = '', ...others] = listed.stdout.match(/companies\/north\/reminders\/[\w-]+/g)!
+  expect(others).toEqual([])
+  await runTask(reminder, url, operator)
+  await expect.poll(output).toContain('Dear Kai, your booking begins on 2090-01-01.')
+  await runTask('jobs/invoices', url, operator)
   await ada.reload()
   await lists(ada, 'Bookings', [`${bookings[1][2]}, invoice 1`, `${bookings[0][2]}, invoice 2`])
   await lists(ada, 'Customers', ['Kai: 10.00 invoiced'])
@@ -272,9 +294,7 @@ test('a restored node gives out no invoice number until its operator resumes', a
   await run(['backup', backup, '--data', data])
   rmSync(data, { recursive: true })
   await run(['restore', backup, '--data', data])
-  const tokenFile = join(dir, 'rental/tokens.json')
-  const everything = ['--admin', '--read', '**', '--write', '**', '--delete', '**']
-  const added = await run(['token', 'add', 'operator', ...everything, '--token-file', tokenFile])
+  const operator = await addOperator(dir)
   const paused = await restart()
   await ada.reload()
   await signInAt(ada, 'ada')
@@ -282,12 +302,14 @@ test('a restored node gives out no invoice number until its operator resumes', a
   await shows(ada, 'online, 1 unsent')
   await lists(ada, 'Bookings', [`${coming}: 5.00, invoice to come`, `${ended}: 5.00`])
 
-  // Without a page, the job is first after the restart.
+  // Without a page, the job is first after the resume.
   await ada.goto('about:blank')
   const resume = ['recover', '--resume', '--url', paused.url.href]
-  expect(await run(resume, { SKERRY_TOKEN: added.stdout.trim() })).toMatchObject({ code: 0 })
-  await paused.stop()
-  await ada.goto((await restart()).url.href)
+  expect(await run(resume, operator)).toMatchObject({ code: 0 })
+  await runTask('jobs/invoices', paused.url, operator)
+  const invoices = ['list', 'companies/*/invoices/*', '--url', paused.url.href]
+  await expect.poll(async () => (await run(invoices, operator)).stdout).toContain('number')
+  await ada.goto(paused.url.href)
   await lists(ada, 'Bookings', [`${coming}: 5.00, invoice 2`, `${ended}: 5.00, invoice 1`])
   expect(failures()).toEqual([])
 }, 240_000)

@@ -22,6 +22,7 @@ import { operations as accounts } from '../../src/features/accounts/server/opera
 import { operations as files } from '../../src/features/files/server/routes.ts'
 import { operations as users } from '../../src/features/users/server/route.ts'
 import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
+import { operations as tasks } from '../../src/features/tasks/server/routes.ts'
 import { operations as webhooks } from '../../src/features/webhooks/server/routes.ts'
 import { read, root } from './sources.ts'
 
@@ -102,6 +103,7 @@ export function routesPage(): string {
     ...users,
     ...accounts,
     ...webhooks,
+    ...tasks,
   })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),

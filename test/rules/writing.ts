@@ -84,5 +84,5 @@ export const OTHERS = [
   /^POST \/_skerry\/(files|sign-in|refresh|compare|validate)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   / \/_skerry\/(people|invitation|password)/,
-  /^POST \/_skerry\/(import|backup|backup\/now|consumers|forget|leader|recover|refused|revert|webhooks|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
+  /^POST \/_skerry\/(import|backup|backup\/now|consumers|forget|leader|recover|refused|revert|tasks|webhooks|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]

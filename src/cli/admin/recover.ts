@@ -120,9 +120,10 @@ async function recover(flags: RecoverFlags): Promise<void> {
 
 async function resumeActions(flags: RecoverFlags): Promise<void> {
   const text = await post(flags, { resume: true, force: flags.force })
-  const { wasPaused } = JSON.parse(text) as { wasPaused: boolean }
+  const { wasPaused, dueTasks } = JSON.parse(text) as { wasPaused: boolean; dueTasks?: number }
+  const tasks = dueTasks ? ` ${counted(dueTasks, 'scheduled task')} will run now.` : ''
   const said = wasPaused
-    ? 'Actions and transactions run again. Connected devices send their waiting calls within two minutes.'
+    ? `Actions and transactions run again. Connected devices send their waiting calls within two minutes.${tasks}`
     : 'Actions and transactions are not paused, so nothing has changed.'
   writeOut(`${flags.json ? text : said}\n`, flags.json)
 }

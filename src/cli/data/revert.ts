@@ -103,6 +103,10 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     writeErr(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
+  if (report.tasks)
+    writeErr(
+      `The scheduled tasks ${naming(report.tasks)} are not reverted. Delete those that must not run.\n`,
+    )
   warnOfUnseen(report, since)
   const isPartial = report.evicted.length + report.unrecovered.length > 0
   const isEmpty = report.paths.length + report.alreadyReverted === 0
@@ -160,10 +164,10 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     alreadyReverted += page.alreadyReverted
     onlyReverts += page.onlyReverts
   } while (page.next !== undefined)
-  const { evicted, until, userId } = page
+  const { evicted, tasks, until, userId } = page
   const { unrecovered, unconfirmed } = first
   const peers = { unrecovered, unconfirmed }
-  return { paths, alreadyReverted, onlyReverts, evicted, ...peers, until, userId }
+  return { paths, alreadyReverted, onlyReverts, evicted, tasks, ...peers, until, userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {

@@ -149,6 +149,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   await assertRecent(remote, flags.key)
   const progress = new Progress('lines', undefined)
   let [entries, changed, skipped, deleted, revived, leftOut] = [0, 0, 0, 0, 0, 0]
+  let tasks = 0
   let firstSkipped: string | undefined
   try {
     const batches = batchesOf(file, bookmark?.lines ?? 0, flags.encoding)
@@ -156,6 +157,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
       entries += merged.entries
       changed += merged.changed
       deleted += merged.deleted ?? 0
+      tasks += merged.tasks ?? 0
       skipped += merged.skipped?.length ?? 0
       revived += listPaths('may be revived', merged.revived)
       leftOut += listPaths('left out', merged.leftOut)
@@ -174,6 +176,8 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   writeErr(
     `${counted(entries - skipped - deleted - leftOut, 'entry', 'entries')} imported, ${countOf(changed)} of them new\n`,
   )
+  if (tasks > 0)
+    writeErr(`${counted(tasks, 'scheduled task')} imported, which will run; see skerry task list\n`)
   if (deleted > 0) {
     const stay = counted(deleted, 'entry stays', 'entries stay')
     writeErr(`${stay} deleted, since the delete is newer; --into writes them as new entries\n`)

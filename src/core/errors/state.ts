@@ -64,6 +64,15 @@ export const stateErrors = {
     message: (path: string, why: string) =>
       `the data for '${excerpt(path)}' does not fit its schema: ${excerpt(why)}`,
   },
+  TASK_FORBIDDEN: {
+    status: 403,
+    message: (path: string) =>
+      `'${excerpt(path)}' is a scheduled task, which only an action or an administrator may change`,
+  },
+  TASK_INVALID: {
+    status: 400,
+    message: (path: string, why: string) => `'${excerpt(path)}' is a scheduled task: ${why}`,
+  },
   FIELD_RETIRED: {
     status: 400,
     message: (from: string, to: string) =>

@@ -88,6 +88,7 @@ export const transfer: Plugin = {
       attach: (given) => (parts = given),
       routes(app, { state }) {
         transferRoutes(app, store, readOnly, {
+          isTask: (path) => state.text.parts.rules.tasks.has(path),
           merge(entries, by) {
             const merge = () => {
               parts.devices.recovery.recordImport()

@@ -18,7 +18,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/recover': {
     summary:
-      'Takes `{"from":"north"}`, with `dryRun` or `drop`: recovers the pulled versions that this follower has kept, and answers `{"counts","changes":[…],"missingFiles":[…],"resetCounters":[…]}`. `{"done":true}` ends the findings `began-empty` and `lacks-evicted`; while evicted entries are missing, only with `drop`. Without it, `sampled` names the followers of whose evicted entries only the last were checked. `{"devices":true}`, with `dryRun`, `drop`, `dismiss`, `overwrite`, `foreign`, `trust` (users) or `except` (devices), recovers the entries that devices have set aside, and answers `{"counts","changes":[…],"asked":[…],"absent":[…],"erased":[…],"unseen","missing"}`. `{"resume":true}` ends the pause of actions after a loss; while lost calls are `missing`, or devices or peers may have lost entries, only with `force`.',
+      'Takes `{"from":"north"}`, with `dryRun` or `drop`: recovers the pulled versions that this follower has kept, and answers `{"counts","changes":[…],"missingFiles":[…],"resetCounters":[…]}`. `{"done":true}` ends the findings `began-empty` and `lacks-evicted`; while evicted entries are missing, only with `drop`. Without it, `sampled` names the followers of whose evicted entries only the last were checked. `{"devices":true}`, with `dryRun`, `drop`, `dismiss`, `overwrite`, `foreign`, `trust` (users) or `except` (devices), recovers the entries that devices have set aside, and answers `{"counts","changes":[…],"asked":[…],"absent":[…],"erased":[…],"unseen","missing"}`. `{"resume":true}` ends the pause of actions after a loss, and answers `{"wasPaused","dueTasks"}`; while lost calls are `missing`, or devices or peers may have lost entries, only with `force`.',
     answers: { 200: ref('Any') },
     errors: [404, 408, 409, 413, 415],
     body: JSON_BODY,
@@ -86,7 +86,7 @@ export const operator: Plugin = {
         auditRoute(app, node)
         refusedRoute(app, node.devices.refused)
         devicesRoute(app, node.devices)
-        recoverRoute(app, links, node.devices)
+        recoverRoute(app, node)
       },
     }
   },

@@ -4,16 +4,15 @@ import { EVERYTHING } from '../../core/path.ts'
 import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
-import type { Devices } from '../devices/devices.ts'
+import type { NodeParts } from '../feature.ts'
 import { unseenPeers } from '../history/unseen.ts'
-import type { Links } from '../links/links.ts'
 import { bodyFields } from './body.ts'
 
 const DEVICE_FIELDS = ['devices', 'overwrite', 'dismiss', 'foreign', 'trust', 'except']
 const RESUME_FIELDS = ['resume', 'force']
 
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
-export function recoverRoute(app: FastifyInstance, links: Links, devices: Devices): void {
+export function recoverRoute(app: FastifyInstance, { links, devices, features }: NodeParts): void {
   app.post<{ Body: Buffer | undefined }>(
     '/_skerry/recover',
     { config: { access: OPERATORS } },
@@ -35,7 +34,9 @@ export function recoverRoute(app: FastifyInstance, links: Links, devices: Device
         const force = forceIn(fields)
         authorize(EVERYTHING)
         const findPeers = async () => (await unseenPeers(links, EVERYTHING)).unrecovered
-        return { wasPaused: await devices.resumeActions(force, findPeers) }
+        const dueTasks = await features.find((one) => 'countDueTasks' in one)?.countDueTasks?.()
+        const wasPaused = await devices.resumeActions(force, findPeers)
+        return { wasPaused, ...(wasPaused && dueTasks && { dueTasks }) }
       }
       if (DEVICE_FIELDS.some((name) => name in fields)) {
         authorize(EVERYTHING)

@@ -16,6 +16,8 @@ import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
 import type { OutputOptions } from './output.ts'
+import { omitNodeFields } from './task-entry.ts'
+import { NO_TASKS, type TaskRules } from './tasks.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */
 export type StateVerb = 'read' | 'write' | 'delete'
@@ -64,12 +66,14 @@ export interface RulesOptions {
   /** Called for each hook that throws. */
   readonly report: (failure: HookFailure) => void
   readonly actions?: Actions | undefined
+  readonly tasks?: TaskRules
   readonly mergedUnchecked?: ((merge: UncheckedMerge) => void) | undefined
 }
 
 /** The user's schemas, limits and hooks, by path or glob. For each kind of rule, the most specific pattern wins. */
 export class Rules {
   readonly actions: ActionTable
+  readonly tasks: TaskRules
   readonly #rules: readonly Rule[]
   readonly #static: boolean
   readonly #readOnly: readonly string[]
@@ -85,9 +89,18 @@ export class Rules {
    */
   constructor(
     filters: Filters,
-    { env, isStatic, readOnly, report, mergedUnchecked, actions = {} }: RulesOptions,
+    {
+      env,
+      isStatic,
+      readOnly,
+      report,
+      mergedUnchecked,
+      actions = {},
+      tasks = NO_TASKS,
+    }: RulesOptions,
   ) {
     this.actions = new ActionTable(actions)
+    this.tasks = tasks
     this.#mergedUnchecked = mergedUnchecked
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
@@ -150,9 +163,15 @@ export class Rules {
 
   /**
    * Passes `data` through the user's write filter and schema. Returns the JSON text to store.
-   * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
+   * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED, SKERRY_TASK_FORBIDDEN, SKERRY_TASK_INVALID
    */
   write(path: string, data: string, by: Writer | undefined, options: WriteRuleOptions): string {
+    if (!this.tasks.has(path)) return this.#write(path, data, by, options)
+    this.tasks.assertMayChange(path, by)
+    return this.tasks.admit(path, data, options, (own) => this.#write(path, own, by, options))
+  }
+
+  #write(path: string, data: string, by: Writer | undefined, options: WriteRuleOptions): string {
     if (this.#rules.length === 0) return data
     const { before, isRestored, isPatch, steps } = options
     const text = this.filter(path, data, by, { before })
@@ -172,6 +191,7 @@ export class Rules {
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
   checkRecovered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
+    this.tasks.assertMayChange(path, by)
     const text = this.filter(path, data, by, { before, recovery: true })
     this.assertSchema(path, data)
     return text
@@ -187,17 +207,20 @@ export class Rules {
 
   /** @throws SKERRY_SCHEMA_VIOLATED */
   assertSchema(path: string, text: string): void {
-    this.#schemaOf(path)?.check(path, text)
+    this.#schemaOf(path)?.check(path, this.tasks.has(path) ? omitNodeFields(text) : text)
   }
 
   filtersWrites(path: string): boolean {
     return this.#of('write').of(path)?.filter.write !== undefined
   }
 
-  /** True if the path has a write filter or a schema, or takes no entries. */
+  /** True if the path has a write filter or a schema, is a scheduled task, or takes no entries. */
   judgesWrites(path: string): boolean {
     return (
-      this.filtersWrites(path) || this.#schemaOf(path) !== undefined || this.#isPresenceOnly(path)
+      this.filtersWrites(path) ||
+      this.#schemaOf(path) !== undefined ||
+      this.#isPresenceOnly(path) ||
+      this.tasks.has(path)
     )
   }
 
@@ -252,9 +275,10 @@ export class Rules {
 
   /**
    * Runs the `delete` filter of the path, if there is one.
-   * @throws SKERRY_FILTER_REFUSED
+   * @throws SKERRY_FILTER_REFUSED, SKERRY_TASK_FORBIDDEN
    */
   delete(path: string, by: Writer | undefined): void {
+    this.tasks.assertMayChange(path, by)
     const rule = this.#of('delete').of(path)
     if (rule === undefined) return
     const answer = this.#hooks.call('delete', path, () =>

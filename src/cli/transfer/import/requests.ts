@@ -13,6 +13,8 @@ interface Merged {
   readonly skipped?: readonly string[]
   /** How many of the entries stay deleted. */
   readonly deleted?: number
+  /** How many of the entries are scheduled tasks that will run. */
+  readonly tasks?: number
   /** The paths of new entries that may have been deleted on purpose. */
   readonly revived?: readonly string[]
   /** The paths that were left out for that reason. */
@@ -123,6 +125,7 @@ export class ImportRequests {
       entries: first.entries + second.entries,
       changed: first.changed + second.changed,
       deleted: (first.deleted ?? 0) + (second.deleted ?? 0),
+      tasks: (first.tasks ?? 0) + (second.tasks ?? 0),
       skipped: [...(first.skipped ?? []), ...(second.skipped ?? [])],
       revived: [...(first.revived ?? []), ...(second.revived ?? [])],
       leftOut: [...(first.leftOut ?? []), ...(second.leftOut ?? [])],

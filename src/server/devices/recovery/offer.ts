@@ -216,6 +216,7 @@ export class Offer {
     try {
       assertMayTry(by, data === null ? 'delete' : 'write', path)
       this.#parts.state.assertOpen(path, data === null ? 'delete' : 'write')
+      this.#parts.state.parts.rules.tasks.assertMayChange(path, by)
       const guard = WriteGuard.of({ op: data === null ? 'delete' : 'set', path, by })
       guard?.assertStored(entry)
       if (data) guard?.assertResult(path, data)

@@ -1,0 +1,103 @@
+import type { Reads } from '../../core/reads.ts'
+import type { DataAt, TypedReads, Without } from '../../core/typed.ts'
+import type { Misspelt, StateWrite } from '../../state/typed-state.ts'
+import type { ValueWrite } from '../../state/writes/value-requests.ts'
+
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- only a task's author knows its types
+type Unchecked = any
+
+/** The circumstances of one try of a scheduled task. */
+export interface TaskTry {
+  readonly path: string
+  /** The same for all tries of a task, also after a restore. Pass it to other systems as an idempotency key. */
+  readonly key: string
+  /** The number of this try, from 1. */
+  readonly attempt: number
+  /** The time for which the task was set, in milliseconds. For `dueAt: 0`, it is the time of that write. */
+  readonly dueAt: number
+  /** The node's time at the start of this try, in milliseconds. */
+  readonly now: number
+  /** Aborts at the time limit, 10 s into a shutdown, and when another server takes over. */
+  readonly signal: AbortSignal
+}
+
+interface Definition<Read, Data, Outcome, Writes> {
+  /** Acts on the outside world, at least once. It throws to be tried again. It may use `server.state`. */
+  readonly effect?:
+    ((read: Read, data: Data, task: TaskTry) => Outcome | Promise<Outcome>) | undefined
+  /** Reads entries and returns writes, like an action. They commit once, together with the end of the task. */
+  readonly run?:
+    | ((
+        read: Read,
+        data: Data,
+        task: TaskTry & { readonly outcome: Outcome },
+      ) => Writes | Promise<Writes>)
+    | undefined
+  /** A cron pattern of five fields. The task then has a path instead of a glob, and the node keeps its entry. */
+  readonly cron?: string | undefined
+  /** The time zone of `cron`, such as `Europe/Berlin`. Required with it. */
+  readonly timeZone?: string | undefined
+  /** The id of the one node that runs the task. Required on a node with a leader or peers. */
+  readonly runsOn?: string | undefined
+  /** The number of tries after which the task is given up. Default 20, which take about eight hours. */
+  readonly attempts?: number | undefined
+  /** The time limit of one try, in milliseconds. Default 60,000. */
+  readonly timeoutMs?: number | undefined
+  /** The number of tasks of the glob that run at a time. Default 4. */
+  readonly concurrency?: number | undefined
+}
+
+/** A scheduled task with any data and paths. {@link defineTask} makes one whose types are checked. */
+export interface AnyTask extends Definition<Unchecked, Unchecked, Unchecked, readonly object[]> {}
+
+/** Scheduled tasks by the glob of their entries, such as `mails/*`, or by the path of a recurring one. */
+export type Tasks = Readonly<Record<string, AnyTask>>
+
+export interface Schedule {
+  /** Differs between any two schedules. */
+  readonly text: string
+  /** Returns the first time after this one, in milliseconds. */
+  readonly findNext: (ms: number) => number
+}
+
+export interface DeclaredTask {
+  readonly pattern: string
+  readonly task: AnyTask
+  /** Set for a recurring task. */
+  readonly schedule?: Schedule | undefined
+}
+
+export const DEFAULT_ATTEMPTS = 20
+export const DEFAULT_TIMEOUT_MS = 60_000
+export const DEFAULT_CONCURRENCY = 4
+export const FIRST_RETRY_MS = 1000
+export const MAX_RETRY_MS = 3_600_000
+
+/** With these in an index, the node finds the due tasks and counts all others without reading them. */
+export const INDEXED_FIELDS: readonly string[] = ['dueAt', 'tries']
+
+type ReadsFor<Paths> = unknown extends Paths ? Reads : TypedReads<Paths>
+
+type WriteFor<Paths> = unknown extends Paths ? ValueWrite : StateWrite<Paths>
+
+type DataFor<Paths, Pattern> = ([DataAt<Paths, Pattern>] extends [never]
+  ? unknown
+  : DataAt<Paths, Pattern>) & { readonly dueAt: number }
+
+/**
+ * Has the compiler check a scheduled task against the app's paths. Its functions get the data of `Pattern`.
+ * @example
+ * const charge = defineTask<Paths, 'charges/*'>()({
+ *   effect: (read, { cents }, { key }) => provider.charge(cents, { idempotencyKey: key }),
+ *   run: (read, { order }, { outcome }) => [{ op: 'patch', path: `orders/${order}`, data: { receipt: outcome.id } }],
+ * })
+ */
+export function defineTask<Paths = unknown, Pattern extends keyof Paths & string = never>() {
+  return <
+    Outcome = undefined,
+    Writes extends readonly WriteFor<Paths>[] = readonly WriteFor<Paths>[],
+  >(
+    task: Definition<ReadsFor<Paths>, DataFor<Paths, Pattern>, Outcome, Writes> &
+      NoInfer<Without<unknown extends Paths ? never : Misspelt<Paths, Writes[number]>>>,
+  ): AnyTask => task
+}

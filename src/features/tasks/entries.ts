@@ -1,0 +1,161 @@
+import { type Entry, timestampOf } from '../../core/entry.ts'
+import { backoffSpanMs } from '../../core/backoff.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { wholeTimestamp } from '../../core/merge/merge.ts'
+import { isGlob } from '../../core/path.ts'
+import type { Where } from '../../core/query/options.ts'
+import type { StateParts } from '../../state/parts.ts'
+import { queryOf } from '../../state/reads/range.ts'
+import { Selection } from '../../state/reads/selection.ts'
+import {
+  assignFields,
+  computeKey,
+  MAX_DUE_MS,
+  MIN_DUE_MS,
+  readTask,
+} from '../../state/rules/task-entry.ts'
+import { PatchEdit } from '../../state/writes/patch-edit.ts'
+import type { Decide, Write } from '../../store/entry-store.ts'
+import {
+  DEFAULT_ATTEMPTS,
+  type DeclaredTask,
+  FIRST_RETRY_MS,
+  MAX_RETRY_MS,
+  type Schedule,
+} from './definition.ts'
+
+/** A try patches only these fields. A whole write would undo a cancel that is on its way from another node. */
+const PATCHED_FIELDS = '{"dueAt":0,"tries":0,"_task":0}'
+
+/** A try as its entry records it. */
+export interface RecordedTry {
+  readonly entry: Entry
+  readonly key: string
+  readonly attempt: number
+  readonly dueAt: number
+  readonly now: number
+}
+
+/** Returns the time from which a task is due. `dueAt: 0` counts from its write. */
+export function findDueTime(entry: Entry): number {
+  return readTask(entry.data).dueAt || Number(timestampOf(entry) / NS_PER_MS)
+}
+
+/** Reads and updates the entries of one kind of scheduled task. These are the node's own writes, and pass no filter. */
+export class TaskEntries {
+  readonly #parts: StateParts
+  readonly #declared: DeclaredTask
+
+  constructor(parts: StateParts, declared: DeclaredTask) {
+    this.#parts = parts
+    this.#declared = declared
+  }
+
+  get nowMs(): number {
+    return Number(this.#parts.store.time() / NS_PER_MS)
+  }
+
+  /** Lists at least the first `limit` tasks that have a time, soonest first. The index finds them without a scan. */
+  async listSoonest(limit: number): Promise<Entry[]> {
+    const { pattern } = this.#declared
+    if (!isGlob(pattern)) {
+      const entry = await this.#parts.store.read(pattern)
+      return entry && typeof readTask(entry.data).dueAt === 'number' ? [entry] : []
+    }
+    const atOnce = await this.#select({ dueAt: 0 }, limit)
+    const timed = await this.#select({ dueAt: { gte: MIN_DUE_MS, lte: MAX_DUE_MS } }, limit)
+    return [...atOnce, ...timed].sort((a, b) => findDueTime(a) - findDueTime(b))
+  }
+
+  /**
+   * Counts a try and sets the time of the next one, before anything runs. So a crash needs no cleanup, and a task that
+   * ends the process is given up too. Resolves to undefined if the task is no longer due.
+   * @throws SKERRY_ACTIONS_PAUSED
+   */
+  async recordTry(path: string): Promise<RecordedTry | undefined> {
+    const { env, pause } = this.#parts
+    let recorded: Omit<RecordedTry, 'entry'> | undefined
+    const entry = await this.#patch(path, (stored) => {
+      pause?.assertRunning()
+      const now = this.nowMs
+      const { dueAt: time, tries, record } = readTask(stored?.data)
+      if (!stored || typeof time !== 'number' || time > now) return undefined
+      // A time of a schedule keeps its key if it comes again after a wrong clock. Other tasks without a key have come by
+      // an import, or from a node that lacks the option.
+      const mark = record.cron ? `at ${time}` : `${wholeTimestamp(stored)}`
+      const key = record.key ?? computeKey(path, mark, env.hash)
+      const dueAt = record.dueAt ?? Math.min(findDueTime(stored), now)
+      const attempt = tries + 1
+      recorded = { key, attempt, dueAt, now }
+      return assignFields(stored.data!, {
+        dueAt: this.#findRetryTime(attempt),
+        tries: attempt,
+        _task: { ...record, key, dueAt },
+      })
+    })
+    return entry && { ...recorded!, entry }
+  }
+
+  /** Counts the pause before the next try from the failure, unless somebody has changed the task meanwhile. */
+  async postpone({ entry, attempt }: RecordedTry): Promise<void> {
+    const dueAt = this.#findRetryTime(attempt)
+    if (dueAt === null) return
+    await this.#patch(entry.path, (stored) =>
+      stored?.data === entry.data ? assignFields(entry.data!, { dueAt }) : undefined,
+    )
+  }
+
+  /** Makes the write that ends a task, unless it was cancelled or replaced. A recurring one gets its next time. */
+  planEnd({ entry, key, dueAt, now }: RecordedTry): Write {
+    const { schedule } = this.#declared
+    const decide: Decide = (stored) => {
+      if (readTask(stored?.data).record.key !== key) return undefined
+      // A time that has come during the run is due at once.
+      return schedule ? printNextRun(schedule, Math.max(now, dueAt)) : null
+    }
+    return { path: entry.path, decide }
+  }
+
+  /** Sets the entry of a recurring task if it is missing, of another schedule, or was set by a clock that ran ahead. */
+  async keepScheduled(schedule: Schedule): Promise<void> {
+    const { store } = this.#parts
+    const { pattern: path } = this.#declared
+    const decide: Decide = (stored) => {
+      const now = this.nowMs
+      const { dueAt, record } = readTask(stored?.data)
+      const isSameSchedule = (record.cron ?? schedule.text) === schedule.text
+      const latest = isSameSchedule ? schedule.findNext(schedule.findNext(now)) : now
+      const isKept = dueAt === null || (dueAt !== undefined && dueAt <= latest)
+      return isKept ? undefined : printNextRun(schedule, now)
+    }
+    if (decide(await store.read(path)) !== undefined) await store.write([{ path, decide }])
+  }
+
+  /** Returns null after the last try. */
+  #findRetryTime(attempt: number): number | null {
+    const { task, schedule } = this.#declared
+    const now = this.nowMs
+    const retryAt = now + backoffSpanMs(attempt - 1, FIRST_RETRY_MS, MAX_RETRY_MS)
+    if (schedule) return Math.min(retryAt, schedule.findNext(now))
+    return attempt < (task.attempts ?? DEFAULT_ATTEMPTS) ? retryAt : null
+  }
+
+  async #select(where: Where, limit: number): Promise<Entry[]> {
+    const query = queryOf({ where, orderBy: 'dueAt', order: 'asc', limit })
+    const selection = new Selection(query.compare, limit)
+    await this.#parts.search.select(this.#declared.pattern, query, selection)
+    return selection.entries()!
+  }
+
+  /** Resolves to the entry if it has changed. */
+  async #patch(path: string, decide: Decide): Promise<Entry | undefined> {
+    const edit = new PatchEdit({ data: PATCHED_FIELDS }, false).of
+    // The data is not the node's own, so the write must attach none of its files.
+    const [written] = await this.#parts.store.write([{ path, decide, edit, relayed: true }])
+    return written!.changed ? written!.entry : undefined
+  }
+}
+
+function printNextRun({ text, findNext }: Schedule, afterMs: number): string {
+  return JSON.stringify({ dueAt: findNext(afterMs), _task: { cron: text } })
+}

@@ -1,0 +1,218 @@
+import type { CancelTimer } from '../../core/env.ts'
+import { messageOf } from '../../core/errors.ts'
+import { excerpt } from '../../core/errors/excerpt.ts'
+import type { Reads } from '../../core/reads.ts'
+import { serial } from '../../core/serial.ts'
+import type { StateParts } from '../../state/parts.ts'
+import { omitNodeFields, readTask } from '../../state/rules/task-entry.ts'
+import { FunctionTimeout } from '../../state/transactions/transactions.ts'
+import {
+  type DeclaredTask,
+  DEFAULT_CONCURRENCY,
+  DEFAULT_TIMEOUT_MS,
+  type TaskTry,
+} from './definition.ts'
+import { endWithRun } from './ending.ts'
+import { type RecordedTry, TaskEntries } from './entries.ts'
+
+/** The longest time between two looks at the clock, which may jump, and at the pause, which may end. */
+const POLL_MS = 10_000
+
+const MAX_OUTCOMES = 10_000
+const MAX_CAUSES = 1000
+
+export type TaskLog = (message: string, error: unknown, path: string) => void
+
+interface Running {
+  readonly stop: AbortController
+  readonly done: Promise<void>
+}
+
+/** Runs the scheduled tasks of one glob or path as they become due. */
+export class TaskRunner {
+  readonly declared: DeclaredTask
+  /** The tries in progress, by path. */
+  readonly running = new Map<string, Running>()
+  /** The last error of each task that has failed in this process, by key. */
+  readonly causes = new Map<string, string>()
+  /** The number of tries that have begun. */
+  begun = 0
+  readonly #parts: StateParts
+  readonly #entries: TaskEntries
+  readonly #log: TaskLog
+  /** The outcomes of effects whose task has yet to end, by key. */
+  readonly #outcomes = new Map<string, unknown>()
+  readonly #inOrder = serial()
+  #isActive = false
+  #queuedPass: Promise<void> | undefined
+  #cancelTimer: CancelTimer | undefined
+  #lastTrouble: string | undefined
+
+  constructor(parts: StateParts, declared: DeclaredTask, log: TaskLog) {
+    this.declared = declared
+    this.#parts = parts
+    this.#entries = new TaskEntries(parts, declared)
+    this.#log = log
+  }
+
+  activate(): void {
+    this.#isActive = true
+    this.wake()
+  }
+
+  /** Begins no more tries. Resolves once those in progress have ended. */
+  async deactivate(): Promise<void> {
+    this.#isActive = false
+    this.#cancelTimer?.()
+    await this.#inOrder(() => undefined)
+    await this.whenIdle()
+  }
+
+  async whenIdle(): Promise<void> {
+    await Promise.all(Array.from(this.running.values(), ({ done }) => done))
+  }
+
+  abort(why: string): void {
+    for (const { stop } of this.running.values()) stop.abort(new FunctionTimeout(why))
+  }
+
+  wake(): void {
+    if (!this.#isActive || this.#queuedPass) return
+    this.beginDue().catch((error: unknown) => {
+      // A full disk would repeat its line at each poll.
+      if (messageOf(error) !== this.#lastTrouble)
+        this.#log("scheduled tasks can't begin", error, this.declared.pattern)
+      this.#lastTrouble = messageOf(error)
+    })
+  }
+
+  /** Begins the tasks that are due, as far as `concurrency` allows. */
+  beginDue(): Promise<void> {
+    return (this.#queuedPass ??= this.#inOrder(async () => {
+      this.#queuedPass = undefined
+      let waitMs = POLL_MS
+      try {
+        if (this.#isActive && !this.#isPaused) waitMs = Math.min(await this.#pass(), POLL_MS)
+        this.#lastTrouble = undefined
+      } finally {
+        this.#cancelTimer?.()
+        if (this.#isActive) this.#cancelTimer = this.#parts.env.setTimer(waitMs, () => this.wake())
+      }
+    }))
+  }
+
+  get #isPaused(): boolean {
+    this.#parts.pause?.refreshIfStale()
+    return this.#parts.pause?.cause !== undefined
+  }
+
+  /** Resolves to the time until the next task is due. */
+  async #pass(): Promise<number> {
+    const { task, schedule } = this.declared
+    const concurrency = task.concurrency ?? DEFAULT_CONCURRENCY
+    if (this.running.size >= concurrency) return Infinity
+    if (schedule) await this.#entries.keepScheduled(schedule)
+    const soonest = (await this.#entries.listSoonest(concurrency + 1))
+      .filter(({ path }) => !this.running.has(path))
+      .map(({ path, data }) => ({ path, dueAt: readTask(data).dueAt! }))
+    const { nowMs } = this.#entries
+    const room = this.#isActive ? concurrency - this.running.size : 0
+    const due = soonest.filter(({ dueAt }) => dueAt <= nowMs).slice(0, room)
+    // The tries share a commit. The next pass must see each of them, also if one has failed.
+    const beginnings = due.map(({ path }) => this.#begin(path))
+    await Promise.allSettled(beginnings)
+    await Promise.all(beginnings)
+    return (soonest.find(({ dueAt }) => dueAt > nowMs)?.dueAt ?? Infinity) - this.#entries.nowMs
+  }
+
+  async #begin(path: string): Promise<void> {
+    const recorded = await this.#entries.recordTry(path)
+    if (recorded === undefined) return
+    this.begun++
+    const stop = new AbortController()
+    const { scope } = this.#parts.functions.transactions
+    const done = scope
+      .outside(() => this.#try(recorded, stop))
+      .finally(() => {
+        this.running.delete(path)
+        this.wake()
+      })
+    this.running.set(path, { stop, done })
+  }
+
+  async #try(recorded: RecordedTry, stop: AbortController): Promise<void> {
+    const { timeoutMs = DEFAULT_TIMEOUT_MS } = this.declared.task
+    const { entry, key } = recorded
+    const cancel = this.#parts.env.setTimer(timeoutMs, () =>
+      stop.abort(new FunctionTimeout(`it did not finish within ${timeoutMs} ms`)),
+    )
+    try {
+      await this.#perform(recorded, stop.signal)
+      this.#outcomes.delete(key)
+      this.causes.delete(key)
+    } catch (error) {
+      remember(this.causes, key, excerpt(messageOf(error)), MAX_CAUSES)
+      this.#log('a scheduled task failed', error, entry.path)
+      // The entry has a time for the next try already, so this write may fail.
+      await this.#entries.postpone(recorded).catch((cause: unknown) => {
+        this.#log("a scheduled task can't be postponed", cause, entry.path)
+      })
+    } finally {
+      cancel()
+    }
+  }
+
+  async #perform(recorded: RecordedTry, signal: AbortSignal): Promise<void> {
+    const { effect, run } = this.declared.task
+    const { entry, key, attempt, dueAt, now } = recorded
+    const { path } = entry
+    const task: TaskTry = { path, key, attempt, dueAt, now, signal }
+    const parseData = () => ({ ...(JSON.parse(omitNodeFields(entry.data!)) as object), dueAt })
+    const aborted = rejectOnAbort(signal)
+    let outcome = this.#outcomes.get(key)
+    if (effect && !this.#outcomes.has(key)) {
+      // An effect that finishes after its time limit still spares the next try.
+      const performEffect = async () => {
+        outcome = await effect(this.#createReads(), parseData(), task)
+        remember(this.#outcomes, key, outcome, MAX_OUTCOMES)
+      }
+      await Promise.race([performEffect(), aborted])
+    }
+    const end = this.#entries.planEnd(recorded)
+    if (run === undefined) return void (await this.#parts.store.write([end]))
+    await endWithRun(this.#parts, {
+      path,
+      key,
+      end,
+      aborted,
+      hasEffect: effect !== undefined,
+      run: (read) => run(read, parseData(), { ...task, outcome }),
+    })
+  }
+
+  /** The methods are bound, since a function may take them apart as `{ get }`. */
+  #createReads(): Reads {
+    const { reads } = this.#parts.functions
+    return {
+      get: (path) => reads.get(path),
+      list: (glob, options) => reads.list(glob, options),
+      count: (glob, options) => reads.count(glob, options),
+    }
+  }
+}
+
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
+  const aborted = new Promise<never>((_resolve, reject) =>
+    signal.addEventListener('abort', () => reject(signal.reason as Error)),
+  )
+  // The abort may come while nothing races against it, as during the last commit.
+  aborted.catch(() => undefined)
+  return aborted
+}
+
+/** Adds to a map, and drops its oldest key beyond a limit. */
+function remember<Value>(map: Map<string, Value>, key: string, value: Value, limit: number): void {
+  map.delete(key)
+  map.set(key, value)
+  if (map.size > limit) map.delete(map.keys().next().value!)
+}

@@ -1,0 +1,70 @@
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { isSameJson } from '../../core/json.ts'
+import { isObject } from '../../core/merge/merge.ts'
+import { matches } from '../../core/path.ts'
+import type { Writer } from '../../store/entry-store.ts'
+import { assignFields, omitNodeFields, readTask, splitTask } from './task-entry.ts'
+
+const NEEDS_TIME =
+  "it needs 'dueAt': milliseconds as from Date.now(), 0 for at once, or null to hold it"
+
+interface TaskWrite {
+  readonly before?: Entry | undefined
+  readonly isPatch?: boolean | undefined
+  /** True for an earlier version of the entry, which brings its own `tries` and key. */
+  readonly isRestored?: boolean | undefined
+}
+
+/** Decides who may change scheduled tasks, and what their entries must contain. */
+export class TaskRules {
+  readonly patterns: readonly string[]
+  readonly #createKey: (path: string) => string
+
+  constructor(patterns: readonly string[], createKey: (path: string) => string) {
+    this.patterns = patterns
+    this.#createKey = createKey
+  }
+
+  has(path: string): boolean {
+    for (const pattern of this.patterns) if (matches(pattern, path)) return true
+    return false
+  }
+
+  /**
+   * A task runs with the permissions of the node, so a broad `write` must not reach it. The writer of an action's
+   * effects has every permission.
+   * @throws SKERRY_TASK_FORBIDDEN
+   */
+  assertMayChange(path: string, by: Writer | undefined): void {
+    if (by && this.has(path) && !by.may('admin', path)) throw skerryError('TASK_FORBIDDEN', path)
+  }
+
+  /**
+   * Returns the data to store for a task. A `set` makes a new task, with a new key.
+   * @param check applies the app's filter and schema, which don't know the fields of the node
+   * @throws SKERRY_TASK_INVALID, and what `check` throws
+   */
+  admit(path: string, data: string, write: TaskWrite, check: (own: string) => string): string {
+    const { before, isPatch, isRestored } = write
+    const given = splitTask(data)
+    const stored = splitTask(before?.data)
+    const assertKept = (name: string) => {
+      if (!isSameJson(given.get(name) ?? 'null', stored.get(name) ?? 'null'))
+        throw skerryError('TASK_INVALID', path, `only the node writes '${name}'; leave it out`)
+    }
+    // A `set` may repeat what it has read.
+    if (!isRestored && (isPatch || given.has('tries'))) assertKept('tries')
+    if (!isRestored && isPatch) assertKept('_task')
+    let own = omitNodeFields(data)
+    // In a merge patch, `dueAt: null` removes the field.
+    if (isPatch && isObject(own) && !given.has('dueAt')) own = assignFields(own, { dueAt: null })
+    own = omitNodeFields(check(own))
+    if (readTask(own).dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
+    const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
+    const key = record.key ?? this.#createKey(path)
+    return assignFields(own, { ...(tries > 0 && { tries }), _task: { ...record, key } })
+  }
+}
+
+export const NO_TASKS = new TaskRules([], () => '')

@@ -1,0 +1,99 @@
+import { expect, test } from 'vitest'
+import type { AnyTask } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { controlledEffect, DAY, HOUR, MINUTE, openNode, provider } from './scene.ts'
+
+// The virtual clock begins at 2026-01-01T00:00Z.
+
+const note: AnyTask['run'] = (_read, _data, { dueAt }) => [
+  { op: 'push', path: 'runs/*', data: new Date(dueAt).toISOString().slice(5, 16) },
+]
+
+async function openWith(
+  task: AnyTask,
+  data = scratchDir(),
+  clock?: Parameters<typeof openNode>[1],
+) {
+  const tasks = { 'jobs/nightly': { cron: '0 2 * * *', timeZone: 'UTC', run: note, ...task } }
+  const node = await openNode({ memory: false, data, tasks }, clock)
+  await node.step(0)
+  const runs = async () => (await node.state.list('runs/*')).map(({ data }) => data).sort()
+  return { ...node, runs }
+}
+
+test('missed times become one run, with the first of them', async () => {
+  const node = await openWith({})
+  await node.step(3 * DAY)
+  await node.step(2 * HOUR)
+  expect(await node.runs()).toEqual(['01-01T02:00', '01-04T02:00'])
+})
+
+test.for([
+  ['skipped', '2026-03-28T12:00Z', ['03-29T01:00', '03-30T00:30']],
+  ['repeated', '2026-10-24T12:00Z', ['10-25T00:30', '10-26T01:30']],
+] as const)('a local time that is %s runs once', async ([, from, expected]) => {
+  const node = await openWith({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' })
+  await node.step(Date.parse(from) - node.now())
+  await node.state.delete('runs/*')
+  for (let hour = 0; hour < 48; hour++) await node.step(HOUR)
+  expect(await node.runs()).toEqual(expected)
+})
+
+test('a clock that steps back commits no time again, and one that ran ahead stops nothing', async () => {
+  const node = await openWith({ cron: '* * * * *' })
+  for (let minute = 0; minute < 5; minute++) await node.step(MINUTE)
+  await node.step(-4 * MINUTE)
+  for (let minute = 0; minute < 5; minute++) await node.step(MINUTE)
+  expect(await node.runs()).toEqual([1, 2, 3, 4, 5, 6].map((minute) => `01-01T00:0${minute}`))
+  await node.step(20 * DAY)
+  await node.step(-20 * DAY)
+  await node.step(MINUTE)
+  await node.step(MINUTE)
+  expect((await node.runs()).slice(6)).toEqual(['01-01T00:07', '01-01T00:08'])
+})
+
+test('a time that comes during a run waits for it', async () => {
+  const { effect, next, tries } = controlledEffect()
+  const node = await openWith({ cron: '* * * * *', effect, timeoutMs: HOUR })
+  node.clock.advance(MINUTE)
+  const first = await next()
+  node.clock.advance(MINUTE)
+  await node.state.set('other', 1)
+  expect(tries).toHaveLength(1)
+  first.resolve(undefined)
+  ;(await next(2)).resolve(undefined)
+  await node.step(0)
+  expect(await node.runs()).toEqual(['01-01T00:01', '01-01T00:02'])
+})
+
+test('a failure is retried by the next time at the latest, and never given up', async () => {
+  const report = provider()
+  report.isDown = true
+  const node = await openWith({ cron: '* * * * *', effect: report.effect })
+  for (let minute = 0; minute < 25; minute++) await node.step(MINUTE)
+  expect(report.tries).toHaveLength(25)
+  expect(await node.status()).toContain("keep failing, such as 'jobs/nightly'")
+  report.isDown = false
+  await node.step(MINUTE)
+  expect(await node.runs()).toEqual(['01-01T00:01'])
+})
+
+test('an operator runs the task at once, and its time still comes; a delete stops nothing', async () => {
+  const node = await openWith({})
+  await node.step(HOUR)
+  expect((await node.ask('task', 'retry', 'jobs/nightly')).stdout).toContain('1 scheduled task')
+  await node.step(0)
+  await node.state.delete('jobs/nightly')
+  await node.step(0)
+  await node.step(HOUR)
+  expect(await node.runs()).toEqual(['01-01T01:00', '01-01T02:00'])
+})
+
+test('a new schedule replaces the time of the old one', async () => {
+  const data = scratchDir()
+  const before = await openWith({}, data)
+  await before.server.close()
+  const node = await openWith({ cron: '0 5 * * *' }, data, before.clock)
+  await node.step(6 * HOUR)
+  expect(await node.runs()).toEqual(['01-01T05:00'])
+})

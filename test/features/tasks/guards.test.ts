@@ -1,0 +1,165 @@
+import { expect, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { z } from 'zod'
+import { connect } from '../../../src/client.ts'
+import { createServer, type ServerConfig } from '../../../src/index.ts'
+import { tablet } from '../../client/offline/tablet.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../../server/running.ts'
+import { outcome, photo, tokenOf } from '../files/scene.ts'
+import { openNode, provider } from './scene.ts'
+
+const effect = () => undefined
+const HELD = { dueAt: null }
+const order = { run: () => [{ op: 'set', path: 'mails/ordered', data: HELD }] }
+const FORBIDDEN = { code: 'SKERRY_TASK_FORBIDDEN', status: 403 }
+
+test('only actions and administrators change tasks, whatever else a user may write', async () => {
+  const verbs = ['read', 'write', 'delete']
+  const tokenFile = await tokenFileOf({ ada: [{ verbs }], boss: [{ verbs: [...verbs, 'admin'] }] })
+  const tasks = { 'mails/*': { effect } }
+  const node = await runningNode({ tokenFile, tasks, actions: { 'order/*': order } })
+  const ada = connect(node.url, { token: tokenOf('ada'), WebSocket })
+  const boss = connect(node.url, { token: tokenOf('boss'), WebSocket })
+  await ada.push('order/*', {})
+  await boss.set('mails/boss', HELD)
+  const device = await tablet({ token: tokenOf('ada'), keep: ['mails/*'] }).visit(node)
+  for (const client of [ada, device])
+    for (const write of [
+      () => client.set('mails/own', { dueAt: 0 }),
+      () => client.push('mails/*', { dueAt: 0 }),
+      () => client.patch('mails/boss', { dueAt: 0 }),
+      () => client.add('mails/boss', { cents: 1 }),
+      () => client.delete('mails/boss'),
+      () => client.delete('mails/*'),
+      () => client.delete('mails/*', { where: { dueAt: null } }),
+      () =>
+        client.batch([
+          { op: 'set', path: 'notes/1', data: 1 },
+          { op: 'delete', path: 'mails/boss' },
+        ]),
+    ])
+      await expect(write(), String(write)).rejects.toMatchObject(FORBIDDEN)
+  expect(await ada.list('mails/*')).toMatchObject([{ data: HELD }, { data: HELD }])
+  await Promise.all([ada.close(), boss.close()])
+})
+
+test('a visitor of a static node sets no task, and a task uses closed paths', async () => {
+  const run = () => [{ op: 'set', path: 'closed/1', data: 1 }]
+  const node = await runningNode({ static: true, open: ['mails/*'], tasks: { 'mails/*': { run } } })
+  const response = await fetch(`${node.url}/mails/1`, { method: 'POST', body: '{"dueAt":0}' })
+  expect(await response.json()).toMatchObject({ code: FORBIDDEN.code })
+  await node.state.set('mails/1', { dueAt: 0 })
+  await node.runDueTasks()
+  expect(await node.store.read('closed/1')).toBeDefined()
+})
+
+test('a try attaches no file that the caller of the action could not', async () => {
+  const verbs = ['read', 'write']
+  const tokenFile = await tokenFileOf({ eve: [{ verbs, paths: ['mails/*', 'order/*'] }] })
+  const mail = provider()
+  mail.isDown = true
+  const run = (_read: unknown, file: unknown) => [
+    { op: 'set', path: 'mails/1', data: { dueAt: 0, file } },
+  ]
+  const tasks = { 'mails/*': { effect: mail.effect } }
+  const { server, step } = await openNode({ tokenFile, tasks, actions: { 'order/*': { run } } })
+  const file = await server.putFile(photo().blob)
+  await server.state.set('secrets/1', { file })
+  const eve = connect(server.url, { token: tokenOf('eve'), WebSocket })
+  await eve.push('order/*', file)
+  await eve.close()
+  await step(0)
+  expect(mail.tries).toHaveLength(1)
+  expect(await outcome(server, 'mails/1', file, 'eve')).not.toBe('whole')
+})
+
+test.for([
+  ['no time', {}],
+  ['seconds', { dueAt: 1_800_000_000 }],
+  ['microseconds', { dueAt: 1_800_000_000_000_000 }],
+  ['a date', { dueAt: new Date(0) }],
+  ['a negative time', { dueAt: -1 }],
+  ['no object', [0]],
+  ['its own tries', { dueAt: 0, tries: 3 }],
+] as const)('a task with %s is refused', async ([, data]) => {
+  const { state } = await runningNode({ tasks: { 'mails/*': { effect } } })
+  await expect(state.set('mails/1', data)).rejects.toMatchObject({ code: 'SKERRY_TASK_INVALID' })
+})
+
+test('a patch changes neither the tries nor the key, and a set chooses no key', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const node = await openNode({ tasks: { 'mails/*': { effect: mail.effect } } })
+  await node.state.set('mails/1', { dueAt: 0, _task: { key: 'chosen' } })
+  await node.step(0)
+  expect(mail.keys()).not.toContain('chosen')
+  for (const patch of [{ tries: 0 }, { tries: null }, { _task: { key: 'a' } }, { dueAt: 5 }])
+    await expect(node.state.patch('mails/1', patch)).rejects.toMatchObject({
+      code: 'SKERRY_TASK_INVALID',
+    })
+})
+
+test("a schema checks the app's fields of a task, and not those of the node", async () => {
+  const mail = provider()
+  mail.isDown = true
+  const schema = z.strictObject({ dueAt: z.number().nullable(), to: z.string() })
+  const node = await openNode({
+    filters: { 'mails/*': { schema } },
+    tasks: { 'mails/*': { effect: mail.effect } },
+  })
+  await expect(node.state.set('mails/1', HELD)).rejects.toMatchObject({
+    code: 'SKERRY_SCHEMA_VIOLATED',
+  })
+  await node.state.set('mails/1', { dueAt: 0, to: 'ada' })
+  await node.step(0)
+  await node.state.patch('mails/1', { to: 'bob' })
+  expect(await node.dataAt('mails/1')).toMatchObject({ to: 'bob', tries: 1 })
+})
+
+const LINKED = { leader: 'http://127.0.0.1:1', id: 'shop' }
+const NIGHTLY = { effect, cron: '0 2 * * *', timeZone: 'UTC' }
+const mails = (task: object) => ({ tasks: { 'mails/*': { effect, ...task } } })
+const job = (task: object) => ({ tasks: { 'jobs/a': { ...NIGHTLY, ...task } } })
+const onShop = { ...LINKED, ...mails({ runsOn: 'shop' }) }
+
+test.for<[string, object]>([
+  ["'effect' or 'run'", mails({ effect: undefined })],
+  ['a function', mails({ run: 'later' })],
+  ['whole number', mails({ attempts: 0 })],
+  ['whole number', mails({ timeoutMs: '60s' })],
+  ['whole number', mails({ concurrency: 1.5 })],
+  ['retries', mails({ retries: 3 })],
+  ["needs 'cron'", mails({ timeZone: 'UTC' })],
+  ['name it by a path', mails(NIGHTLY)],
+  ['name it by a glob', job({ cron: undefined })],
+  ["needs a 'timeZone'", job({ timeZone: undefined })],
+  ['Europe/Berlin', job({ timeZone: 'Berlin' })],
+  ['five fields', job({ cron: '0 0 2 * * *' })],
+  ['five fields', job({ cron: '0 2 30 2 *' })],
+  ['five fields', job({ cron: '02:00' })],
+  ["leave out 'attempts'", job({ attempts: 3 })],
+  ["'runsOn'", { ...LINKED, ...mails({}) }],
+  ["'runsOn'", { peers: [LINKED.leader], ...mails({}) }],
+  ['overlaps the scheduled task', { tasks: { 'mails/*': { effect }, '*/1': { effect } } }],
+  ['overlaps the action', { ...mails({}), actions: { 'mails/*': order } }],
+  ['ttlMs or limit', { ...mails({}), filters: { '**': { ttlMs: 1000 } } }],
+  ['ttlMs or limit', { ...mails({}), filters: { 'mails/*': { limit: { count: 5 } } } }],
+  ['read filter', { ...mails({}), filters: { 'mails/*': { read: () => undefined } } }],
+  ['evict', { ...onShop, pushKey: ['mails/*'], evict: { 'mails/*': '30d' } }],
+  ['one way', { ...onShop, pushKey: ['mails/*'] }],
+  ['one way', { ...onShop, pullKey: ['mails/*'] }],
+])('the start refuses tasks, and says %s (%#)', async ([words, options]) => {
+  const starting = createServer({ memory: true, port: 0, ...(options as ServerConfig) })
+  await expect(starting).rejects.toThrow(words)
+})
+
+test('a node runs only the tasks that name it', async () => {
+  const { effect, tries } = provider()
+  const tasks = { 'a/*': { effect, runsOn: 'shop' }, 'b/*': { effect, runsOn: 'office' } }
+  const node = await openNode({ id: 'shop', tasks })
+  for (const path of ['a/1', 'b/1']) await node.state.set(path, { dueAt: 0 })
+  await node.step(600_000)
+  expect(tries).toMatchObject([{ path: 'a/1' }])
+  expect(await node.status()).toContain("Only the node 'office' runs them")
+})

@@ -1,0 +1,87 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { scratchDir } from '../../cli/command.ts'
+import { DAY, MINUTE, openNode, provider } from './scene.ts'
+
+test('the status and the list show a task that was given up, and a retry runs only failed ones', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const node = await openNode({ tasks: { 'mails/*': { effect: mail.effect, attempts: 2 } } })
+  await node.state.set('mails/failing', { dueAt: 0 })
+  await node.state.set('mails/later', { dueAt: node.now() + DAY })
+  await node.state.set('mails/held', { dueAt: null })
+  await node.step(0)
+  expect(await node.ask('status')).toMatchObject({ code: 0 })
+  await node.step(1000)
+  expect(await node.status()).toContain(
+    "has given up 1 scheduled task, such as 'mails/failing'. Its error: the provider is down",
+  )
+  const { stdout } = await node.ask('task', 'list')
+  expect(stdout).toMatch(/mails\/\* +1 +0 +0 +0 +1 +1 +2026-01-02T00:00:00/)
+  expect(stdout).toContain('mails/failing: try 2 failed, given up; the provider is down')
+
+  mail.isDown = false
+  expect((await node.ask('task', 'retry', 'mails/*')).stdout).toContain('1 scheduled task will')
+  await node.step(0)
+  expect(mail.keys().size).toBe(1)
+  expect(await node.state.keys()).toEqual(['mails/held', 'mails/later'])
+  expect(await node.ask('status')).toMatchObject({ code: 0 })
+  expect(await node.ask('task', 'retry', 'mails/none')).toMatchObject({ code: 1 })
+  expect((await node.ask('task', 'retry', 'male/*')).stderr).toContain('no scheduled tasks under')
+})
+
+test('five minutes of failures are a finding, without anybody asking', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const node = await openNode({ tasks: { 'mails/*': { effect: mail.effect } } })
+  await node.state.set('mails/1', { dueAt: 0 })
+  await node.step(0)
+  await node.step(5 * MINUTE + 1)
+  node.clock.advance(30_000)
+  await expect
+    .poll(() => node.server.metrics.metrics())
+    .toMatch(/skerry_findings\{[^}]*kind="tasks"[^}]*\} 2/)
+})
+
+test('a retry that a wrong clock has dated far ahead is a finding', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const node = await openNode({ tasks: { 'mails/*': { effect: mail.effect } } })
+  await node.state.set('mails/1', { dueAt: node.now() + DAY })
+  await node.step(2 * DAY)
+  await node.step(-2 * DAY)
+  expect(await node.status()).toContain('keep failing')
+})
+
+test('an import says how many tasks will run, and one without a valid time is a finding', async () => {
+  const { effect, tries } = provider()
+  const node = await openNode({ tasks: { 'mails/*': { effect } } })
+  const file = join(scratchDir(), 'export.ndjson')
+  const created = `${node.now() - 1}000000`
+  const lines = [0, node.now() + DAY, null, 1_800_000_000].map(
+    (dueAt, id) => `{"path":"mails/${id}","created":${created},"data":{"dueAt":${dueAt}}}\n`,
+  )
+  writeFileSync(file, lines.join(''))
+  expect((await node.ask('import', file)).stderr).toContain('2 scheduled tasks imported')
+  await node.step(0)
+  expect(tries).toMatchObject([{ path: 'mails/0' }])
+  expect(await node.status()).toContain("without a valid dueAt, such as 'mails/3'")
+  expect((await node.ask('import', file)).stderr).not.toContain('scheduled')
+})
+
+test('a revert by glob brings back no task that has run', async () => {
+  const { effect, tries } = provider()
+  const node = await openNode({ history: { '**': 5 }, tasks: { 'mails/*': { effect } } })
+  await node.state.set('mails/1', { dueAt: node.now() + MINUTE })
+  node.clock.stepClock(1000)
+  const since = new Date(node.now()).toISOString()
+  await node.step(MINUTE)
+  await node.state.set('notes/1', 'a mistake')
+  node.clock.stepClock(1000)
+  const { stderr } = await node.ask('revert', '**', '--since', since, '--yes')
+  expect(stderr).toMatch(/The scheduled tasks .*mails\/\*.* are not reverted/)
+  await node.step(0)
+  expect(await node.state.keys()).toEqual([])
+  expect(tries).toHaveLength(1)
+})
