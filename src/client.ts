@@ -1,5 +1,5 @@
 /** The entry point of `skerry/client`, for browsers, workers, phones and Node. */
-export { type Action, defineAction, runAction } from './client/action.ts'
+export { type Action, type Called, defineAction, runAction } from './client/action.ts'
 export type { ActionCall } from './core/action.ts'
 export { Client } from './client/client.ts'
 export { connect } from './client/connect.ts'
@@ -31,6 +31,7 @@ export type { ActionWrite, BatchWrite, TypedClient, TypedEntry } from './client/
 export type { Patch, PathTo, TypedReads } from './core/typed.ts'
 export type {
   Conditions,
+  CallResult,
   ConflictingWrite,
   OverruledWrite,
   PatchOptions,

@@ -25,7 +25,7 @@ export const book = action({
     const reminder = { op: 'set', path: `${at}/reminders/${id}`, data: { dueAt } } as const
     return [
       { op: 'set', path: `${at}/bookings/${id}`, data: booking },
-      ...(dueAt > Date.now() ? [reminder] : []),
+      ...(dueAt > call.now ? [reminder] : []),
     ]
   },
 })

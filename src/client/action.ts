@@ -1,4 +1,11 @@
-import { type ActionCall, CALL_MARK, parentOf, unmarked } from '../core/action.ts'
+import {
+  type ActionCall,
+  CALL_MARK,
+  parentOf,
+  type Returned,
+  splitReturned,
+  unmarked,
+} from '../core/action.ts'
 import { plainIssues, type StandardIssue } from '../core/issues.ts'
 import { returnedMistake } from '../core/mistakes/returned.ts'
 import { isGlob, pathFault } from '../core/path.ts'
@@ -8,7 +15,7 @@ import type { Reads } from '../core/reads.ts'
 import type { TypedReads, Without } from '../core/typed.ts'
 import { serializable } from '../core/value.ts'
 import type { Client } from './client.ts'
-import { type DeviceReads, type Guess, QUEUE_CALL, type QueueCall, targetFor } from './find.ts'
+import { type DeviceReads, QUEUE_CALL, type QueueCall, targetFor } from './find.ts'
 import { ClientError, clientError, refuseMistake } from './error.ts'
 import type { ActionWrite, MisspeltIn } from './typed.ts'
 import { type Draft, jsonText, type Written } from './writes.ts'
@@ -16,7 +23,14 @@ import { type Draft, jsonText, type Written } from './writes.ts'
 /** The time for which the guesses of calls may hold up a write. */
 const MAX_GUESS_MS = 1000
 
-const NO_GUESS = Symbol()
+interface Guessed {
+  readonly writes: Draft[]
+  readonly result?: unknown
+}
+
+type RunGuess = (device: DeviceReads) => Promise<Guessed>
+
+const NO_GUESS: Guessed = { writes: [] }
 
 /** The time that all guesses of a client have taken so far. */
 const guessedMs = new WeakMap<object, number>()
@@ -37,8 +51,6 @@ interface Outcome {
   readonly issues?: readonly StandardIssue[] | undefined
 }
 
-type Returned<Write> = readonly Write[] | Promise<readonly Write[]>
-
 type WriteOf<Paths> = unknown extends Paths
   ? Pick<Draft, 'op' | 'path' | 'data'>
   : ActionWrite<Paths>
@@ -47,22 +59,30 @@ type WriteOf<Paths> = unknown extends Paths
  * A function that the app and the node share. `Paths` maps paths and globs to the types of their data, and `Parsed` is
  * what its schema makes of the arguments.
  */
-export interface Action<Args, Paths = unknown, Parsed = Args> extends Definition<
+export interface Action<Args, Paths = unknown, Parsed = Args, Result = unknown> extends Definition<
   Args,
   Parsed,
   Paths,
-  readonly WriteOf<Paths>[]
+  readonly WriteOf<Paths>[],
+  Result
 > {}
 
-interface Definition<Args, Parsed, Paths, Writes> {
+export interface Called<Result = unknown> extends Written {
+  /** What the action has returned as its `result` on the node. Absent while the call is `pending`. */
+  readonly result?: Result
+  /** For a `pending` call: the result of the device's guess, if it has one. The node may decide otherwise. */
+  readonly guess?: Result
+}
+
+interface Definition<Args, Parsed, Paths, Writes, Result> {
   /** Checks the arguments, and gives them their type. `run` gets its output, with defaults and transforms. */
   readonly schema?: ArgsSchema<Args, Parsed>
-  /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
+  /** Reads entries, and returns the writes to make, or `{ writes, result }`. It may run several times for a call, so it must not write. */
   readonly run: (
     read: unknown extends Paths ? Reads : TypedReads<Paths>,
     args: Parsed,
     call: ActionCall,
-  ) => Writes | Promise<Writes>
+  ) => Returned<Writes, Result> | Promise<Returned<Writes, Result>>
 }
 
 /**
@@ -81,10 +101,11 @@ export function defineAction<Paths = unknown>() {
     Parsed,
     Args = Parsed,
     Writes extends readonly WriteOf<Paths>[] = readonly WriteOf<Paths>[],
+    Result = unknown,
   >(
-    action: Definition<Args, Parsed, Paths, Writes> &
+    action: Definition<Args, Parsed, Paths, Writes, Result> &
       NoInfer<Without<MisspeltIn<Paths, Writes[number]>>>,
-  ): Action<Args, Paths, Parsed> => action
+  ): Action<Args, Paths, Parsed, Result> => action
 }
 
 /**
@@ -93,40 +114,48 @@ export function defineAction<Paths = unknown>() {
  * @param glob where the call is stored, such as `book/*`
  * @throws SKERRY_ACTION_REFUSED, SKERRY_ACTION_FAILED, SKERRY_CALL_MISTAKEN, the action's own error, and what a push throws
  */
-export async function runAction<Args, Paths, Parsed = Args>(
+export async function runAction<Args, Paths, Parsed = Args, Result = unknown>(
   client: Pick<Client, 'sync' | 'currentUser'>,
   glob: string,
-  action: Action<Args, Paths, Parsed>,
+  action: Action<Args, Paths, Parsed, Result>,
   args: NoInfer<Args>,
-): Promise<Written> {
+): Promise<Called<Result>> {
   const untyped = client as Client & { readonly [QUEUE_CALL]?: QueueCall }
   if (!glob.endsWith('/*') || isGlob(parentOf(glob)))
     throw clientError('CLIENT_OPTION_INVALID', 'glob', "use a glob with one *, such as 'book/*'")
   // The node gets the arguments as JSON, and the caller may change its objects.
   const json = jsonText(args ?? null)
   const call: Draft = { op: 'push', path: CALL_MARK + glob, data: JSON.parse(json) }
-  const guess: Guess = async (device) => {
+  const guess: RunGuess = async (device) => {
     const parsed = await parseArguments(action.schema, JSON.parse(json))
     const principal = client.sync.state.principal || undefined
-    const about = { parent: parentOf(glob), principal, refuse }
+    const { id, calledAt } = device
+    const about = { parent: parentOf(glob), principal, id, calledAt, now: calledAt, refuse }
     return guessOf(device, (read) => (action as Action<unknown>).run(read, parsed, about))
   }
-  const written = (
-    await (untyped[QUEUE_CALL]?.(call, limited(guess, client)) ?? untyped.batch([call]))
-  )[0]!
-  return { ...written, path: unmarked(written.path) ?? written.path }
+  const guessInTime = limited(guess, client)
+  let guessed: unknown
+  const queued = untyped[QUEUE_CALL]?.(call, async (device) => {
+    const { writes, result } = await guessInTime(device)
+    guessed = result
+    return writes
+  })
+  const written = (await (queued ?? untyped.batch([call])))[0]!
+  const isGuessed = written.outcome === 'pending' && guessed !== undefined
+  const path = unmarked(written.path) ?? written.path
+  return { ...written, path, ...(isGuessed && { guess: guessed }) } as Called<Result>
 }
 
 /** Gives up on a guess once it and those that it waits for have taken too long. */
-function limited(guess: Guess, client: object): Guess {
+function limited(guess: RunGuess, client: object): RunGuess {
   const getTotalMs = () => guessedMs.get(client) ?? 0
   const lateMs = getTotalMs() + MAX_GUESS_MS
   return async (device) => {
     const { after, monotonicMs } = device.platform
     const startMs = monotonicMs()
     let cancel!: () => void
-    const late = new Promise<Draft[]>((resolve) => {
-      cancel = after(Math.max(lateMs - getTotalMs(), 0), () => resolve([]))
+    const late = new Promise<Guessed>((resolve) => {
+      cancel = after(Math.max(lateMs - getTotalMs(), 0), () => resolve(NO_GUESS))
     })
     try {
       return await Promise.race([guess(device), late])
@@ -161,14 +190,11 @@ async function parseArguments(
 }
 
 /** Runs an action on the device. If that lacks anything that the action reads, only the node can judge the call. */
-async function guessOf(
-  device: DeviceReads,
-  run: (read: Reads) => Returned<Draft>,
-): Promise<Draft[]> {
+async function guessOf(device: DeviceReads, run: (read: Reads) => unknown): Promise<Guessed> {
   let openReads = 0
   let hasEnded = false
   let giveUp!: () => void
-  const gaveUp = new Promise<typeof NO_GUESS>((resolve) => (giveUp = () => resolve(NO_GUESS)))
+  const gaveUp = new Promise<Guessed>((resolve) => (giveUp = () => resolve(NO_GUESS)))
   /** A read that can't be answered never settles: the function may not be awaiting it yet, and so miss a rejection. */
   async function whole<T extends object>(ask: () => Promise<T | undefined | false>): Promise<T> {
     openReads++
@@ -194,11 +220,12 @@ async function guessOf(
       whole(async () => device.count(targetFor(glob, { ...options, count: true }))),
   } as Reads
   try {
-    const writes = await Promise.race([gaveUp, run(read)])
-    if (writes === NO_GUESS) return []
+    const returned = await Promise.race([gaveUp, run(read)])
+    if (returned === NO_GUESS) return NO_GUESS
+    const { writes, result } = splitReturned(returned) as Guessed
     refuseMistake(returnedMistake(writes, openReads))
-    if (writes.length >= MAX_BATCH_WRITES || !writes.every(isShowable)) return []
-    return writes.map(({ op, path, data }) => ({ op, path, data }))
+    if (writes.length >= MAX_BATCH_WRITES || !writes.every(isShowable)) return NO_GUESS
+    return { writes: writes.map(({ op, path, data }) => ({ op, path, data })), result }
   } finally {
     hasEnded = true
   }

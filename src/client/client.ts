@@ -515,7 +515,8 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     const erasing = this.#end({ unsent, allUsers })
     this.#placeholders.erasing = erasing?.catch(() => undefined)
-    if (this.sync.state.conflicts?.length) this.sync.change({ conflicts: [] })
+    const { conflicts, results } = this.sync.state
+    if (conflicts?.length || results?.length) this.sync.change({ conflicts: [], results: [] })
     await erasing
   }
 
@@ -534,6 +535,7 @@ export class Client {
       refused: [],
       overruled: [],
       conflicts: [],
+      results: [],
       kept: undefined,
       lastError,
     })

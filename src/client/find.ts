@@ -54,6 +54,9 @@ export type Guess = (device: DeviceReads) => Promise<Draft[]>
 /** Reads that never ask the node. They resolve to undefined if the device has no current answer. */
 export interface DeviceReads {
   readonly platform: Platform
+  /** The `id` and the time of the call, as the node will compute them from its path. */
+  readonly id: string
+  readonly calledAt: number
   /** Reads a path as a list of at most one entry. Unlike `get`, that tells a missing entry from an unknown one. */
   find(target: string): Promise<Found<Entry> | undefined>
   count(target: string): Promise<Count | undefined>

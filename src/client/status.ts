@@ -6,7 +6,7 @@ import { Watch } from '../core/watch.ts'
 import type { KeptList } from './kept-list.ts'
 import type { Platform } from './platform.ts'
 import { notify } from './system.ts'
-import type { ConflictingWrite, OverruledWrite, RefusedWrite } from './writes.ts'
+import type { CallResult, ConflictingWrite, OverruledWrite, RefusedWrite } from './writes.ts'
 
 /** The files that a client has yet to send or fetch. */
 export interface FileProgress {
@@ -79,6 +79,8 @@ export interface SyncState {
    * A client always sets it; a state that a program builds itself may lack it.
    */
   readonly conflicts?: readonly ConflictingWrite[]
+  /** The results of calls that had resolved as `pending`, oldest first. The newest 500 stay until dismissed. */
+  readonly results?: readonly CallResult[]
   /**
    * The number of entries that the node has lost, as by a restore, and that this device keeps for
    * `skerry recover --devices`. No read shows them. Only `erase({ unsent: true })` discards them.
@@ -113,7 +115,7 @@ export interface SyncState {
 
 export const UNCONNECTED: SyncState = Object.freeze({
   ...{ online: false, ready: false, pending: 0, files: NO_FILES },
-  ...{ refused: [], overruled: [], conflicts: [], stranded: [] },
+  ...{ refused: [], overruled: [], conflicts: [], results: [], stranded: [] },
   ...{ complete: false, loading: undefined },
   ...{ principal: undefined, rights: undefined, leader: undefined },
   ...{ storage: undefined, noRoomFor: [], lastError: undefined },
@@ -121,7 +123,14 @@ export const UNCONNECTED: SyncState = Object.freeze({
 
 /** Returns the fields of the sync state that describe a user's storage, as they are before it is open. */
 export function unloaded(): Partial<SyncState> {
-  const unsent = { pending: 0, refused: [], overruled: [], conflicts: [], files: NO_FILES }
+  const unsent = {
+    pending: 0,
+    refused: [],
+    overruled: [],
+    conflicts: [],
+    results: [],
+    files: NO_FILES,
+  }
   return {
     ...unsent,
     ready: false,
@@ -133,7 +142,7 @@ export function unloaded(): Partial<SyncState> {
 }
 
 /** The fields of the sync state whose items can be dismissed. */
-export type Undone = 'refused' | 'overruled' | 'conflicts' | 'files'
+export type Undone = 'refused' | 'overruled' | 'conflicts' | 'results' | 'files'
 
 type Decide = (
   what: 'retry' | 'dismiss' | 'catchUp',
@@ -163,6 +172,7 @@ export class SyncStatus {
       refused: [],
       overruled: [],
       conflicts: [],
+      results: [],
       stranded: [],
       noRoomFor: [],
       ready,
@@ -209,10 +219,10 @@ export class SyncStatus {
   }
 
   /**
-   * Permanently discards refused and overruled writes, conflict reports, refused files, and the warnings about
+   * Permanently discards refused and overruled writes, conflict reports, results of calls, refused files, and the warnings about
    * unattached references at a path or glob. Waits for an automatic retry that is in flight, which the node may still
    * accept.
-   * @param only `overruled` or `conflicts` for just that list, `refused` for all the rest, or `files` to keep all writes.
+   * @param only `overruled`, `conflicts` or `results` for just that list, `refused` for all the rest, or `files` to keep all writes.
    * Only an exact path may go without it.
    * @throws SKERRY_CALL_MISTAKEN, or SKERRY_RETRY_PENDING if that retry gets no answer
    */

@@ -154,6 +154,7 @@ export function useSync(client: MaybeRefOrGetter<Optional<Pick<Client, 'sync'>>>
   const empty = {
     ...UNCONNECTED,
     conflicts: [],
+    results: [],
     encrypted: undefined,
     kept: undefined,
     roles: undefined,

@@ -61,6 +61,8 @@ export interface Written {
   readonly outcome: WriteOutcome
   /** For a delete by glob: the number of deleted entries. Absent if it was queued in the outbox. */
   readonly deleted?: number
+  /** For the call of an action that the node has run: what the action has returned as its `result`. */
+  readonly result?: unknown
 }
 
 export interface WriteOptions extends Conditions {
@@ -138,6 +140,12 @@ export interface ConflictingWrite {
   readonly replaced?: unknown
 }
 
+/** The result of a call that the node has answered after `runAction` had resolved. */
+export interface CallResult {
+  readonly path: string
+  readonly result: unknown
+}
+
 /**
  * Moves the conditions and the form among the options of a call into its write.
  * @throws SKERRY_CALL_MISTAKEN; SKERRY_CLIENT_OPTION_INVALID for an unknown option, or a condition on several writes
@@ -199,8 +207,9 @@ export async function sendWrites(
       ? written(told, 'written')
       : withDeleted(drafts, told.paths, told.deleted)
   }
-  // Only a push gets its path from the node.
-  if (op === 'push') return written([(JSON.parse(answer) as Written).path], 'written')
+  // A push gets its path from the node, and the call of an action its result.
+  if (op === 'push' || op === 'set')
+    return [{ ...(JSON.parse(answer) as Written), outcome: 'written' }]
   return withDeleted(drafts, [path], [Number(answer)])
 }
 

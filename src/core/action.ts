@@ -1,4 +1,5 @@
 import { CLIENT_ORIGIN } from './author.ts'
+import { isRecord } from './value.ts'
 import { deviceOf } from './write-base.ts'
 
 /**
@@ -18,8 +19,36 @@ export interface ActionCall {
   readonly parent: string
   /** The caller's id or the name of their token; undefined without a token, and for calls in the node's process. */
   readonly principal: string | undefined
+  /** A new id, which is the same in the guess and on the node. No caller can choose it. */
+  readonly id: string
+  /** The time of the call in milliseconds, the same in the guess and on the node. An offline client can backdate it. */
+  readonly calledAt: number
+  /** The present time of whoever runs the function, in milliseconds. Judge deadlines and prices by it. */
+  readonly now: number
   /** Refuses the call for good, by throwing SKERRY_ACTION_REFUSED. The caller gets `why` as its message. */
   readonly refuse: (why: string) => never
+}
+
+/** What the function of an action returns: its writes, perhaps with a result for its caller. */
+export type Returned<Writes, Result = unknown> =
+  Writes | { readonly writes: Writes; readonly result?: Result }
+
+/** Takes anything but `{ writes, result }` for the writes, whose check then names the mistake. */
+export function splitReturned(returned: unknown): { writes?: unknown; result?: unknown } {
+  const isNamed =
+    isRecord(returned) && Object.keys(returned).every((key) => /^(writes|result)$/.test(key))
+  return isNamed ? returned : { writes: returned }
+}
+
+/** Computes the `id` of a call. It is a hash, so that no caller can name an entry that exists. */
+export function computeCallId(path: string, hash: (text: string) => string): string {
+  return hash(`call\n${path}`).slice(0, 24)
+}
+
+/** Reads the time in milliseconds with which a device's call begins its last segment, as a pushed path does. */
+export function readCallTime(path: string): number | undefined {
+  const [, hex] = /\/([\da-f]{16})[\da-f]+$/.exec(path) ?? []
+  return hex === undefined ? undefined : Number(BigInt(`0x${hex}`) / 1_000_000n)
 }
 
 /** Begins the origin of an effect. The time of its call follows in 16 hex digits, and then the id of the client. */

@@ -22,7 +22,7 @@ import type { HistoryOptions, PathVersion } from './reads/history-reader.ts'
 import { checkReadOptions } from './reads/options.ts'
 import { listName, queryOf } from './reads/range.ts'
 import { rangeOf, ValueReads, type VersionedEntry } from './reads/value-reads.ts'
-import type { State, TransactionOptions } from './state.ts'
+import type { State, TransactionOptions, WrittenEntry } from './state.ts'
 import { formOf, jsonText, requestOf, type ValueWrite } from './writes/value-requests.ts'
 import type { Matching, PatchForm, WriteResult } from './writes/writing.ts'
 import type { Reads } from '../core/reads.ts'
@@ -33,6 +33,9 @@ export type ValuePatchOptions = WriteOptions & {
   /** The format of the patch. Default `merge-patch`, as in `skerry/client`. */
   readonly form?: PatchForm
 }
+
+/** An entry as it was written. The call of an action has its result. */
+export type WrittenValue<T = unknown> = VersionedEntry<T> & { readonly result?: unknown }
 
 /** The result of one write of a batch: the written entry, or the number deleted. */
 export type ValueResult = { readonly entry: VersionedEntry } | { readonly deleted: number }
@@ -149,8 +152,8 @@ export class ValueState {
     path: string,
     data: T,
     options: WriteOptions = {},
-  ): Promise<VersionedEntry<T>> {
-    return this.#reads.versioned<T>(await this.text.set(path, jsonText(data), options))
+  ): Promise<WrittenValue<T>> {
+    return this.#written<T>(await this.text.set(path, jsonText(data), options))
   }
 
   /**
@@ -165,8 +168,14 @@ export class ValueState {
     glob: string,
     data: T,
     options: CommitOptions = {},
-  ): Promise<VersionedEntry<T>> {
-    return this.#reads.versioned<T>(await this.text.push(glob, jsonText(data), options))
+  ): Promise<WrittenValue<T>> {
+    return this.#written<T>(await this.text.push(glob, jsonText(data), options))
+  }
+
+  #written<T>(entry: WrittenEntry): WrittenValue<T> {
+    const value = this.#reads.versioned<T>(entry)
+    if (entry.result === undefined) return value
+    return Object.assign(value, { result: JSON.parse(entry.result) as unknown })
   }
 
   /**

@@ -5,6 +5,8 @@
 const BACKED_UP = {
   /** The idempotency keys of recent writes, by bucket. */
   idempotency: 'idempotency ',
+  /** The results of recent calls of actions, by the hash of call and caller. Copies for reports omit them. */
+  callResult: 'result/',
   /** The list of folds. */
   folds: 'folds',
   /** Additions that a full addition log has folded, kept for a late counter reset. */

@@ -1,5 +1,5 @@
 import { expect, expectTypeOf, test } from 'vitest'
-import type { SkerryError, StateEntry, VersionedEntry } from '../../src/index.ts'
+import type { SkerryError, StateEntry, VersionedEntry, WrittenValue } from '../../src/index.ts'
 import type { Watch } from '../../src/core/watch.ts'
 import { connected } from '../client/connected.ts'
 import { runningNode } from '../server/running.ts'
@@ -250,8 +250,8 @@ test('a listener that throws is logged, and harms neither the write nor the othe
 test('the types of values follow from the type parameters and the pattern', async () => {
   const { state } = await runningNode()
   const ada = await state.set<User>('users/ada', { name: 'Ada' })
-  expectTypeOf(ada).toEqualTypeOf<VersionedEntry<User>>()
-  expectTypeOf(await state.push<User>(LIST, ada.data)).toEqualTypeOf<VersionedEntry<User>>()
+  expectTypeOf(ada).toEqualTypeOf<WrittenValue<User>>()
+  expectTypeOf(await state.push<User>(LIST, ada.data)).toEqualTypeOf<WrittenValue<User>>()
   expectTypeOf(await state.patch<User>(ada.path, {})).toEqualTypeOf<VersionedEntry<User>>()
   expectTypeOf(await state.get<User>(ada.path)).toEqualTypeOf<VersionedEntry<User> | null>()
   expectTypeOf(await state.list<User>(LIST)).toExtend<VersionedEntry<User>[]>()

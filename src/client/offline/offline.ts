@@ -1,4 +1,4 @@
-import { unmarked } from '../../core/action.ts'
+import { parentOf, unmarked } from '../../core/action.ts'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { FileReference } from '../../core/file.ts'
 import type { Hello } from '../../core/protocol/greeting.ts'
@@ -182,9 +182,13 @@ export class Offline {
     let drafts: readonly Draft[]
     const guessed = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (scope.identified) await scope.identified
-      await this.#withSession(() => undefined)
+      const { path, id, calledAt } = await this.#withSession(({ outbox }) =>
+        outbox.nameCall(call.path),
+      )
       const writes = await guess({
         platform: this.#host.platform,
+        id,
+        calledAt,
         find: (target) =>
           this.#answerLocally(
             target,
@@ -193,7 +197,7 @@ export class Offline {
           ),
         count: (target) => this.#answerLocally(target, (replica) => replica.count(target)),
       })
-      drafts = sendableCopies([call, ...writes])
+      drafts = sendableCopies([{ ...call, op: 'set', path }, ...writes])
       // The guess may have the data of the next user.
       if (scope.state === 'ended') throw clientError('USER_CHANGED')
     })
@@ -231,8 +235,12 @@ export class Offline {
   /** Resolves once reads show the result. */
   async #writeDirectly(drafts: readonly Draft[], send: Send): Promise<Written[]> {
     this.#assertReachable()
-    // Only an outbox has a use for the guess that follows the call of an action.
-    const sent = unmarked(drafts[0]!.path) === undefined ? drafts : drafts.slice(0, 1)
+    // Only an outbox has a use for the path of a call, and for the guess that follows it.
+    const [first] = drafts as [Draft]
+    const sent: readonly Draft[] =
+      unmarked(first.path) === undefined
+        ? drafts
+        : [{ ...first, op: 'push', path: `${parentOf(first.path)}/*` }]
     const results = await send(sent)
     const changed = [...results, ...drafts.slice(sent.length)].map(({ path }) => ({
       path: unmarked(path) ?? path,

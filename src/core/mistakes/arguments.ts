@@ -44,13 +44,13 @@ export function tokenMistake(token: unknown): string | undefined {
 /** Finds a `sync.dismiss` that would discard last copies without naming them. */
 export function dismissalMistake(pattern: string, only: string | undefined): string | undefined {
   return !only && isGlob(pattern)
-    ? "without one exact path, dismiss needs the name of a list, as in dismiss('**', 'conflicts'); the lists are refused, overruled, conflicts and files"
+    ? "without one exact path, dismiss needs the name of a list, as in dismiss('**', 'conflicts'); the lists are refused, overruled, conflicts, results and files"
     : undefined
 }
 
 /** Finds arguments of `sync.dismiss` or `sync.retry` that don't select what they name. */
 export function selectionMistake(pattern: unknown, only: string | undefined): string | undefined {
-  const list = /^(refused|overruled|conflicts|files)$/
+  const list = /^(refused|overruled|conflicts|results|files)$/
   return typeof pattern !== 'string' || (only ? !list.test(only) : list.test(pattern))
     ? "dismiss and retry take a path or glob first, as in dismiss('**', 'conflicts'); the lists are refused, overruled, conflicts and files"
     : undefined

@@ -89,6 +89,8 @@ export interface DeliveredAnswer {
   readonly ran?: boolean
   /** With `ran`, if it has run now and was sent with `sentAt`: what it has written, which only the node can read. */
   readonly seal?: string | undefined
+  /** For a call that has run, now or before: the result of its action as JSON text, if the node has one. */
+  readonly returned?: string | undefined
   readonly error?: Failure | undefined
   /** With an error of a batch: the positions of the additions that lack their entry. The rest is written. */
   readonly waiting?: readonly number[] | undefined

@@ -32,6 +32,7 @@ export function actionRoutes(actions: readonly ActionDescription[]): ActionRoute
     const operation = {
       ...WRITE,
       summary: `Calls the action ${pattern}. Answers 409 if it refuses, 424 if it fails, and 503 if what it reads keeps changing.`,
+      answers: { 200: ref('Called'), 202: ref('Called') },
       errors: [...WRITE.errors!, 409, 424],
       bodies: { 'application/json': { schema: ref(schemas ? name : 'Any') } },
     }

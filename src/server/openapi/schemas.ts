@@ -45,6 +45,7 @@ export const schemas = {
     description: 'Has `sum` and `groups` too, if they were asked for; see docs/queries.md.',
   },
   Index: { ...having({ index: text }), additionalProperties: false },
+  Called: { ...having({ index: text, result: {} }), required: ['index'] },
   Reverted: {
     ...having({ index: text, counts: listOf(text), numbers: listOf(text) }),
     required: ['index'],

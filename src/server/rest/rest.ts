@@ -239,11 +239,14 @@ function written(
   reply: FastifyReply,
   done: Performed<WriteResult>,
 ): string | Promise<string> {
-  const { entry } = done.result as { entry: Entry }
-  const index = lastSegment(entry.path)
+  const { entry, returned } = done.result as Extract<WriteResult, { entry: Entry }>
+  const body = {
+    index: lastSegment(entry.path),
+    result: returned && (JSON.parse(returned) as unknown),
+  }
   void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
-  if (done.commitment === undefined && !done.isRepeat) return JSON.stringify({ index })
-  return commitShortfall(reply, done).then((short) => JSON.stringify({ index, ...short }))
+  if (done.commitment === undefined && !done.isRepeat) return JSON.stringify(body)
+  return commitShortfall(reply, done).then((short) => JSON.stringify({ ...body, ...short }))
 }
 
 async function remove(

@@ -1,5 +1,6 @@
 import { type Action, runAction } from '../../client/action.ts'
 import type { Entry } from '../../client/entry.ts'
+import type { Draft } from '../../client/writes.ts'
 import type { Shop } from '../tills/shop.ts'
 import { type Tab, Till, unlessRefused } from '../tills/till.ts'
 import type { World } from '../world.ts'
@@ -84,7 +85,7 @@ export class Clerk {
     this.#run(tab, operation, {
       run: async (...given) => {
         const writes = await action.run(...given)
-        if (operation.place === undefined) operation.writes = writes
+        if (operation.place === undefined) operation.writes = writes as Draft[]
         return writes
       },
     })

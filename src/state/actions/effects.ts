@@ -1,4 +1,5 @@
-import { type ActionCall, parentOf } from '../../core/action.ts'
+import { type ActionCall, computeCallId, parentOf, splitReturned } from '../../core/action.ts'
+import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { principalName, type Writer } from '../../store/entry-store.ts'
 import type { StateOptions } from '../options.ts'
@@ -6,7 +7,10 @@ import type { AnyAction } from '../rules/actions.ts'
 import type { FunctionRun } from '../transactions/function-run.ts'
 import { BatchError } from '../writes/batch.ts'
 import type { EffectWriter } from '../writes/guard.ts'
+import { jsonText } from '../writes/value-requests.ts'
+import { isUnconditional } from '../writes/version.ts'
 import { isGlobDelete, type WriteRequest } from '../writes/writing.ts'
+import { MAX_RESULT_CHARACTERS } from './results.ts'
 
 /** An error of an action's function or writes. The caller must not learn more than that there was one. */
 export class ActionFailure extends Error {}
@@ -17,48 +21,82 @@ const REJECTIONS = ['SKERRY_FILTER_REFUSED', 'SKERRY_SCHEMA_VIOLATED', 'SKERRY_V
 const LATE_REFUSAL =
   "the function has called 'refuse' after it had returned, so the call was not refused; await each check"
 
-interface StoredCall {
+interface StoredCall extends Pick<ActionCall, 'calledAt' | 'now'> {
   readonly path: string
   readonly args: unknown
   readonly by: Writer | undefined
 }
 
+export interface Decision {
+  readonly effects: readonly WriteRequest[]
+  /** The result as JSON text. */
+  readonly returned: string | undefined
+}
+
 export interface EffectParts extends Pick<StateOptions, 'actionFailed'> {
+  readonly env: Env
   /** The limit for one entry, and for all effects of a call, as for the body of a batch. */
   readonly maxDataCharacters: number
 }
 
 /**
- * Runs the function of an action, and returns its writes.
+ * Runs the function of an action, and returns its writes and its result.
  * @throws SKERRY_ACTION_REFUSED, ActionFailure
  */
 export async function effectsOf(
   action: AnyAction,
-  { path, args, by }: StoredCall,
+  { path, args, by, calledAt, now }: StoredCall,
   run: FunctionRun,
-  { actionFailed, maxDataCharacters }: EffectParts,
-): Promise<WriteRequest[]> {
+  { env, actionFailed, maxDataCharacters }: EffectParts,
+): Promise<Decision> {
   let hasReturned = false
   const call: ActionCall = {
     parent: parentOf(path),
     principal: principalName(by),
+    id: computeCallId(path, env.hash),
+    calledAt,
+    now,
     refuse(why) {
       if (hasReturned) actionFailed?.({ path, error: skerryError('CALL_MISTAKEN', LATE_REFUSAL) })
       return run.fail(skerryError('ACTION_REFUSED', String(why)))
     },
   }
   try {
-    const requests = await run.decide((read) => action.run(read, args, call), maxDataCharacters)
+    let result: unknown
+    const requests = await run.decide(async (read) => {
+      const parts = splitReturned(await action.run(read, args, call))
+      result = parts.result
+      return parts.writes
+    }, maxDataCharacters)
     hasReturned = true
     // An id of `*` in the arguments would delete all entries.
     if (requests.some(isGlobDelete))
       throw new Error('an action must name each entry that it deletes')
     const writer = by && effectWriter(by)
-    return requests.map((request) => ({ ...request, by: writer }))
+    const effects = guardCreations(requests, call.id).map((request) => ({ ...request, by: writer }))
+    return { effects, returned: printResult(result) }
   } catch (error) {
     if (error instanceof SkerryError && error.code === 'SKERRY_ACTION_REFUSED') throw error
     throw new ActionFailure('', { cause: error })
   }
+}
+
+/** Lets a `set` of a path with the call's id only create. Once its tombstone is purged, a call can be sent again. */
+function guardCreations(requests: readonly WriteRequest[], id: string): WriteRequest[] {
+  const seen = new Set<string>()
+  return requests.map((request) => {
+    const isFirst = !seen.has(request.path)
+    seen.add(request.path)
+    const isCreation = request.op === 'set' && isFirst && request.path.includes(id)
+    return isCreation && isUnconditional(request) ? { ...request, ifNoneMatch: '*' } : request
+  })
+}
+
+function printResult(result: unknown): string | undefined {
+  if (result === undefined) return undefined
+  const text = jsonText(result)
+  if (text.length <= MAX_RESULT_CHARACTERS) return text
+  throw new Error(`the result has over ${MAX_RESULT_CHARACTERS} characters of JSON; return a path`)
 }
 
 /** Turns the error of an effect into a refusal or a failure. Other errors, such as those of the disk, stay. */

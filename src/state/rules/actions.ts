@@ -1,4 +1,4 @@
-import type { ActionCall } from '../../core/action.ts'
+import type { ActionCall, Returned } from '../../core/action.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, matches } from '../../core/path.ts'
 import { isRecord } from '../../core/value.ts'
@@ -14,12 +14,12 @@ type Unchecked = any
 export interface AnyAction {
   /** A JSON Schema or a Standard Schema that the arguments must fit. `run` gets the output of the latter. */
   readonly schema?: Filter['schema']
-  /** Reads entries, and returns the writes to make. It may run several times for a call, so it must not write. */
+  /** Reads entries, and returns the writes to make, or `{ writes, result }`. It may run several times for a call, so it must not write. */
   readonly run: (
     read: Unchecked,
     args: Unchecked,
     call: ActionCall,
-  ) => readonly object[] | Promise<readonly object[]>
+  ) => Returned<readonly object[]> | Promise<Returned<readonly object[]>>
 }
 
 /** Actions by the glob of their calls, such as `book/*`. */

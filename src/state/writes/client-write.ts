@@ -26,6 +26,8 @@ export interface ClientWrite extends ReceivedWrite {
   /** Set once this delivery has run the call: what that has committed, and the seal for its device. */
   decided?: Decided | undefined
   seal?: string | undefined
+  /** Set once the call has run, now or before: the result of its action, as JSON text. */
+  returned?: string | undefined
   /** True to have an addition to a missing entry wait on the client. */
   needsEntry?: boolean
   /** See `lateIn` of the store's `Delivery`. */
@@ -128,11 +130,13 @@ export function resultsJson(
         outcome: 'overruled',
         ran: true,
         seal: item.seal,
+        returned: item.returned,
         ...(result.startsWith('partly') && { partly: true }),
       }
     if (result === 'partly') return { outcome: 'written', partly: true }
     if (result === 'partly-known') return { outcome: 'known', partly: true }
-    if (!(result instanceof SkerryError)) return { outcome: result }
+    if (!(result instanceof SkerryError))
+      return { outcome: result, returned: (item as ClientWrite | undefined)?.returned }
     const { code, status, message, issues } = result
     const error = {
       code,

@@ -179,6 +179,10 @@ export class Group extends Staging {
     }
     if (first?.hasKeyedItems && !written.some(({ isRetry }) => isRetry)) this.#keys.noteBatch(first)
     if (first?.outcomeOf) this.#keys.noteOutcome(first, first.outcomeOf(writes, written))
+    if (checked?.record) {
+      const { name, ...content } = checked.record
+      this.keep({ key: metadataKey(name), ...content })
+    }
     if (checked) this.#countDecision(checked, written, writes.some(isRange))
     return written
   }

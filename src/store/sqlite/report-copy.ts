@@ -44,7 +44,7 @@ export function writeReportCopy(source: Database, target: string): void {
     vacuumInto(source, file)
     const draft = openDatabase(file)
     try {
-      for (const name of [SECRET_PREFIX, RECORD.accounts, RECORD.decisionKeys]) {
+      for (const name of [SECRET_PREFIX, RECORD.accounts, RECORD.decisionKeys, RECORD.callResult]) {
         const prefix = Buffer.from(metadataKey(name)).toString('hex')
         draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
       }

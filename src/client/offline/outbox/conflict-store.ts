@@ -7,7 +7,7 @@ import type { Storage } from '../storage/storage.ts'
 const MAX_REPORTS = 500
 const MAX_BYTES = 1024 * 1024
 
-/** Stores the reports of values that one user's writes have replaced unseen. */
+/** Stores the reports of values that one user's writes have replaced unseen, and the results of their calls. */
 export class ConflictStore {
   readonly #storage: Storage
   /** The reports for which the device has no room. They last until a reload. */
@@ -70,8 +70,15 @@ export class ConflictStore {
   }
 }
 
-/** Applies the limits. Of two reports of one write, keeps the fuller: that of a repeated delivery has only the path. */
+/** Applies the limits to conflicts and to results, so that neither crowds the other out. */
 function newestOf(rows: readonly ConflictRow[]): ConflictRow[] {
+  return [false, true].flatMap((areResults) =>
+    limitRows(rows.filter(({ isResult = false }) => isResult === areResults)),
+  )
+}
+
+/** Of two reports of one write, keeps the fuller: that of a repeated delivery has only the path. */
+function limitRows(rows: readonly ConflictRow[]): ConflictRow[] {
   const byKey = new Map<string, ConflictRow>()
   for (const row of rows)
     if (row.conflict.length > (byKey.get(row.key)?.conflict.length ?? 0)) byKey.set(row.key, row)

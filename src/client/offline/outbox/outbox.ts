@@ -1,3 +1,6 @@
+import { sha256 } from '@noble/hashes/sha2.js'
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
+import { computeCallId, readCallTime, unmarked } from '../../../core/action.ts'
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { copyOf } from '../../../core/isolated.ts'
 import { matches } from '../../../core/path.ts'
@@ -90,6 +93,8 @@ export class Outbox {
   /** True once a write has stored that id. Later ones take the stored id, so that tabs share one. */
   #hasStoredStartId = false
   #broadcast: Broadcast | undefined
+  /** The stored offset of the node's clock from the device's, in nanoseconds. */
+  #offset = 0n
   #contents: Contents = { writes: [], refused: [], overruled: [], conflicts: [], unmoved: 0 }
   #deviceIds: readonly string[] = []
   /** True if no device id could be stored since the last connection began. */
@@ -170,6 +175,14 @@ export class Outbox {
     this.#timestamps.observe(timestamp)
   }
 
+  /** Chooses the path of a call before its guess. The node reads the call's time from it, and computes the same id. */
+  nameCall(markedGlob: string): { path: string; id: string; calledAt: number } {
+    const time = this.#timestamps.readTime(this.#offset).toString(16).padStart(16, '0')
+    const path = markedGlob.replace('*', time + this.#host.platform.randomHex(16))
+    const id = computeCallId(unmarked(path)!, (text) => bytesToHex(sha256(utf8ToBytes(text))))
+    return { path, id, calledAt: readCallTime(path)! }
+  }
+
   /**
    * Stores a write, or several as one batch. The outcome is `pending` if it has to wait for a connection.
    * @param queued called once reads show the write
@@ -182,7 +195,7 @@ export class Outbox {
     queued?: () => void,
     read: readonly (bigint | undefined)[] = [],
     base: readonly (string | null)[] = [],
-  ): Promise<{ paths: string[]; outcome: WriteOutcome }> {
+  ): Promise<{ paths: string[]; outcome: WriteOutcome; returned?: string | undefined }> {
     assertDrafts(drafts)
     if (this.writes.length + this.refused.length >= MAX_PENDING)
       throw deviceError('CLIENT_OUTBOX_FULL', MAX_PENDING)
@@ -197,8 +210,20 @@ export class Outbox {
       queued?.()
       outcome = await decided
     }
+    const paths = partsOf(write).map(({ path }) => path)
     if (outcome instanceof ClientError) outcome = await this.#failCall(write, outcome)
-    return { paths: partsOf(write).map(({ path }) => path), outcome }
+    if (typeof outcome === 'object') return { paths, outcome: 'written', ...outcome }
+    if (outcome === 'pending' || !isCall(write)) return { paths, outcome }
+    return { paths, outcome, returned: await this.#takeResult(write) }
+  }
+
+  /** Takes a call's result from the storage, where it is if another tab has delivered the call. */
+  async #takeResult(call: PendingWrite): Promise<string | undefined> {
+    const isOwn = ({ path, isResult }: ConflictRow) =>
+      isResult === true && path === unmarked(call.path)
+    const row = (await this.#store.conflicts.all()).find(isOwn)
+    if (row) await this.removeConflicts(isOwn).catch((error: unknown) => this.#report(error))
+    return row?.conflict
   }
 
   /** Handles a new connection: corrects the client's clock by the server's, and starts sending queued writes. */
@@ -240,7 +265,7 @@ export class Outbox {
     const [appended, awaited] = [this.#appended, this.#outcomes.awaited]
     // Counted before the read, so that a write that moves meanwhile is not missed in both places.
     const unmoved = this.unmoved.reduce((sum, { outgoing }) => sum + outgoing.writes.length, 0)
-    const { writes, refused, acknowledged, overruled, conflicts, deviceIds } =
+    const { writes, refused, acknowledged, overruled, conflicts, deviceIds, offset } =
       await this.#store.contents()
     if (appended !== this.#appended) return this.refresh()
     if (
@@ -260,6 +285,7 @@ export class Outbox {
     const rebasing = this.#host.rebase?.(acknowledged)
     if (rebasing) return rebasing.then(() => this.refresh())
     this.#deviceIds = deviceIds
+    this.#offset = offset
     this.#host.onAcknowledged?.(acknowledged)
     this.#publish({ writes, refused, overruled, conflicts, unmoved })
     this.#scheduleRequeue()
@@ -512,7 +538,12 @@ export class Outbox {
     const lists =
       changes.refused && copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) })
     const reports = changes.conflicts && {
-      conflicts: conflicts.map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
+      conflicts: conflicts
+        .filter(({ isResult }) => !isResult)
+        .map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
+      results: conflicts
+        .filter(({ isResult }) => isResult)
+        .map(({ path, conflict }) => ({ path, result: JSON.parse(conflict) as unknown })),
     }
     this.#host.status.change({ pending: this.pending, ...lists, ...reports, ready: true })
     this.#host.changed(change ?? { all: shownOf(this.#contents) })

@@ -8,7 +8,8 @@ import type { WriteOutcome } from '../../writes.ts'
  */
 const ANSWER_TIMEOUT_MS = 5000
 
-export type Outcome = WriteOutcome | ClientError
+/** The object is for a call that has run, and has the result of its action as JSON text. */
+export type Outcome = WriteOutcome | ClientError | { readonly returned: string | undefined }
 
 /** Returns the outcome of a write that stays on the device as refused. */
 export function refusedOutcome(refusal: Refusal): Outcome {
@@ -31,6 +32,10 @@ export class Outcomes {
 
   get awaited(): bigint[] {
     return [...this.#waiting.keys()]
+  }
+
+  isAwaited(timestamp: bigint): boolean {
+    return this.#waiting.has(timestamp)
   }
 
   /** Buffers outcomes while a write is being stored, since its timestamp is not known before. */

@@ -1,3 +1,4 @@
+import { unmarked } from '../../../core/action.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite, WriteOutcome } from '../../writes.ts'
 import { refusalOf } from '../error.ts'
@@ -81,6 +82,13 @@ export function conflictsIn(
       return conflict === 'null' ? [] : { key, path, conflict, isDelete: kind === 'delete' }
     }),
   )
+}
+
+/** Makes the row in which the result of a call waits for the app. */
+export function createResultRow(call: PendingWrite, returned: string): ConflictRow {
+  const { path, stamp, setBack = 0n } = call
+  const key = `conflict ${keyOf({ stamp: stamp + setBack })}`
+  return { key, path: unmarked(path) ?? path, conflict: returned, isDelete: false, isResult: true }
 }
 
 function isTransient({ status, code }: ClientError): boolean {

@@ -40,6 +40,11 @@ export class Timestamps {
     return time - wallClock(this.#platform)
   }
 
+  /** Reads the node's time, by the offset of the last connection. */
+  readTime(offset: bigint): bigint {
+    return this.#time(offset)
+  }
+
   mint(record: ClientRecord): bigint {
     return this.#clock(record).next()
   }

@@ -501,6 +501,7 @@ export class Device implements Users {
       refused: [],
       overruled: [],
       conflicts: [],
+      results: [],
       kept: undefined,
       setAside: undefined,
     })

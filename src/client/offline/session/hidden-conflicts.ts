@@ -11,11 +11,13 @@ import type { ConflictRow } from '../storage/schema.ts'
  * can tell, and a deleted entry looks like a hidden one.
  */
 export async function removeHiddenConflicts(
-  reports: readonly ConflictRow[],
+  rows: readonly ConflictRow[],
   { rights, conditional = [] }: Hello,
   outbox: Outbox,
   node: Requester,
 ): Promise<void> {
+  // A result belongs to its caller, who need not be able to read the call.
+  const reports = rows.filter(({ isResult }) => !isResult)
   const paths = [...new Set(reports.map(({ path }) => path))]
   const remove = async (hidden: readonly string[]) => {
     const keys = new Set(reports.filter(({ path }) => hidden.includes(path)).map(({ key }) => key))

@@ -292,10 +292,12 @@ export class UserSession {
   /** See {@link Outbox.write}. */
   async write(drafts: readonly Draft[], queued: () => void): Promise<Written[]> {
     try {
-      const { paths, outcome } = await this.#enqueue(drafts, queued)
+      const { paths, outcome, returned } = await this.#enqueue(drafts, queued)
       // Save what the write was based on too, or a reload right now would show it without that.
       if (outcome === 'pending') await this.replica.trySave()
-      return written(paths, outcome)
+      const all = written(paths, outcome)
+      if (returned) all[0] = { ...all[0]!, result: JSON.parse(returned) }
+      return all
     } catch (error) {
       throw storageError(error)
     } finally {
@@ -443,8 +445,11 @@ export class UserSession {
       await this.outbox.retry((kept) => isChosen(kept) && !isSkipped(kept), { isManual: true })
     } else await this.outbox.dismiss(isChosen)
     if (!only || only === 'refused' || only === 'files') await this.files[what](pattern)
-    if (what === 'dismiss' && (!only || only === 'conflicts'))
-      await this.outbox.removeConflicts(({ path }) => matches(pattern, path))
+    if (what === 'dismiss' && (!only || only === 'conflicts' || only === 'results'))
+      await this.outbox.removeConflicts(
+        ({ path, isResult }) =>
+          matches(pattern, path) && (!only || only === (isResult ? 'results' : 'conflicts')),
+      )
   }
 
   get isErased(): boolean {

@@ -143,6 +143,8 @@ export interface ConflictRow {
   /** The node's report, as JSON text. */
   readonly conflict: string
   readonly isDelete: boolean
+  /** Set if the row has the result of the call at `path` in place of a report. */
+  readonly isResult?: true
 }
 
 /** A version that a lone node has lost. */
