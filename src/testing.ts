@@ -1,9 +1,10 @@
 /**
- * Test tools for apps, custom storages and custom registries: simulated outages, and conformance suites.
+ * Test tools for apps, custom storages and custom registries: simulated outages and time, and conformance suites.
  *
  * @module
  */
 export { LinkProxy } from './testing/proxy.ts'
+export { VirtualEnv } from './testing/env.ts'
 export { deviceStorageSuite } from './testing/device-storage.ts'
 export type { DeviceStorageSuiteOptions } from './testing/device-storage.ts'
 export { registrySuite } from './testing/registry.ts'
