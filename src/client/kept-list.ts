@@ -8,4 +8,6 @@ export interface KeptList<Glob extends string = string> {
   readonly readable?: boolean | undefined
   /** The fields whose indexes the device stores, for fast reads after a reload. At most 8 in all lists. Default none. */
   readonly index?: readonly string[] | undefined
+  /** False to fetch the entries' files only when the app reads them, unless another list wants them. Default true. */
+  readonly files?: boolean | undefined
 }

@@ -185,15 +185,16 @@ export function keptTargetsOf(keep: readonly (string | KeptList)[]): KeptTarget[
   const isKept = (each: KeptList | undefined): boolean =>
     isPattern(each) ||
     (isPattern(each?.glob) &&
-      Object.keys(each!).every((name) => /^(glob|where|readable|index)$/.test(name)) &&
+      Object.keys(each!).every((name) => /^(glob|where|readable|index|files)$/.test(name)) &&
       Array.isArray(each!.index ?? []))
   if (!(Array.isArray(keep) && keep.every(isKept)))
     refuse('keep', "use a list of paths, globs and { glob, where }, such as ['articles/*']")
   const given: readonly (string | KeptList)[] = keep
   return given.map((each) => {
-    const { glob, where, readable, index }: KeptList =
+    const { glob, where, readable, index, files }: KeptList =
       typeof each === 'string' ? { glob: each } : each
-    return { target: targetFor(glob, { where, readable }), index: [...(index ?? [])] }
+    if (files !== undefined && typeof files !== 'boolean') refuse('files', 'use true or false')
+    return { target: targetFor(glob, { where, readable }), index: [...(index ?? [])], files }
   })
 }
 

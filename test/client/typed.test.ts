@@ -111,6 +111,7 @@ export async function byThePathOfAnEntry(client: TypedClient<Paths>, text: strin
 export const keeping = (url: string, shop: string, options: ClientOptions, keep: string[]) => [
   connect<Paths>(url, { keep: ['sales/*', 'shops/*/*', 'shops/7/name', `shops/${shop}/name`] })
     .sync,
+  connect<Paths>(url, { keep: [{ glob: 'sales/*', files: false }] }).sync,
   connect<Paths>(url, options).sync,
   connect<Paths>(url, { keep }).sync,
   connect<Paths>(url, { keep: ['sales/*', shop, `${shop}/*`] }).sync,

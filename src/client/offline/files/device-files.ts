@@ -113,7 +113,7 @@ export class DeviceFiles implements LocalFiles {
   readonly #table: EntryTable
   readonly #host: FilesHost
   readonly #lists: KeptLists
-  /** The references of the synced entries, by path. */
+  /** The references of the synced entries whose files are fetched, by path. */
   readonly #kept = new Map<string, FileReference[]>()
   /** The hashes in the device's other entries, by path. A tab with another `keep` may have fetched those files. */
   readonly #unkept = new Map<string, string[]>()
@@ -180,7 +180,7 @@ export class DeviceFiles implements LocalFiles {
   #scan(path: string): boolean {
     const version = this.#table.get(path)
     const hashes = filesIn(version?.data)
-    const isKept = hashes.length > 0 && this.#lists.accept(version!)
+    const isKept = hashes.length > 0 && this.#lists.acceptWithFiles(version!)
     const wasUnkept = this.#unkept.delete(path) && this.#isUsed
     if (isKept) this.#kept.set(path, referencesIn(JSON.parse(version!.data!)))
     else if (hashes.length > 0) this.#unkept.set(path, hashes)
@@ -690,7 +690,7 @@ export class DeviceFiles implements LocalFiles {
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
     this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
     this.#replaced = new Set(this.#unsent.filter(isReplaced).map(({ file }) => file.$file))
-    this.#mayMissMore = this.#host.isLoadingReferences()
+    this.#mayMissMore = this.#host.isLoadingReferences() && this.#lists.fetchesFiles
     this.#missing = new Map(
       [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
     )

@@ -20,6 +20,8 @@ export interface KeptGroup {
   readonly name: string | undefined
   /** One selector for each readable part of a list. */
   readonly selectors: readonly Selector[]
+  /** The targets of the selectors whose files the device fetches. */
+  readonly withFiles: readonly string[]
   readonly indexes: readonly IndexedField[]
   /** The reason why a list is left out. */
   readonly error: ClientError | undefined
@@ -31,6 +33,7 @@ interface Resolved {
   readonly groups: readonly KeptGroup[]
   readonly selectors: readonly Selector[]
   readonly targets: ReadonlySet<string>
+  readonly withFiles: ReadonlySet<string>
   readonly readable: ReadonlySet<Selector>
   readonly byPattern: Patterns<{ pattern: string; list: Selector }>
 }
@@ -96,6 +99,7 @@ export class KeptLists {
 
   #groupOf(name: string | undefined, lists: readonly KeptTarget[]): KeptGroup {
     const targets: string[] = []
+    const withFiles: string[] = []
     const valid: KeptTarget[] = []
     let error: ClientError | undefined
     for (const list of lists) {
@@ -109,16 +113,20 @@ export class KeptLists {
         // Only a glob can have conditions.
         const withOptions = (part: string) =>
           isGlob(part) ? part + target.slice(glob.length) : part
-        if (parts.length > 0 || readable) targets.push(...parts.map(withOptions))
-        // A list of the option goes to the node, whose refusal fails `caughtUp`.
-        else if (name === undefined) targets.push(target)
-        else error = deviceError('KEEP_FORBIDDEN', glob)
+        const synced = parts.map(withOptions)
+        if (parts.length === 0 && !readable) {
+          // A list of the option goes to the node, whose refusal fails `caughtUp`.
+          if (name === undefined) synced.push(target)
+          else error = deviceError('KEEP_FORBIDDEN', glob)
+        }
+        targets.push(...synced)
+        if (list.files !== false) withFiles.push(...synced)
       } catch (mistake) {
         error = mistake as ClientError
       }
     }
     const selectors = targets.map((target) => new Selector(target, this.#table))
-    return { name, selectors, indexes: indexesOf(valid), error }
+    return { name, selectors, withFiles, indexes: indexesOf(valid), error }
   }
 
   get #current(): Resolved {
@@ -129,10 +137,11 @@ export class KeptLists {
     const all = groups.flatMap(({ selectors }) => selectors)
     const selectors = [...new Map(all.map((each) => [each.target, each])).values()]
     const targets = new Set(selectors.map(({ target }) => target))
+    const withFiles = new Set(groups.flatMap((group) => group.withFiles))
     const readable = new Set(selectors.filter(({ globs }) => areCovered(globs, rights)))
     const byPattern: Resolved['byPattern'] = new Patterns()
     for (const list of selectors) byPattern.add({ pattern: patternOf(list.target), list })
-    return (this.#known = { rights, groups, selectors, targets, readable, byPattern })
+    return (this.#known = { rights, groups, selectors, targets, withFiles, readable, byPattern })
   }
 
   /** The group of the option, and then one for each name. */
@@ -173,8 +182,19 @@ export class KeptLists {
   }
 
   accept(version: Version): boolean {
+    return this.#listsAt(version).some((list) => includes(list, version))
+  }
+
+  /** True if the device fetches the files of some list. */
+  get fetchesFiles(): boolean {
+    return this.#current.withFiles.size > 0
+  }
+
+  /** True if the version belongs to a list whose files the device fetches. */
+  acceptWithFiles(version: Version): boolean {
+    const { withFiles } = this.#current
     return this.#listsAt(version).some(
-      (list) => list.conditions.length === 0 || list.accepts(version),
+      (list) => withFiles.has(list.target) && includes(list, version),
     )
   }
 
@@ -189,6 +209,11 @@ export class KeptLists {
   #listsAt({ path }: Version): Selector[] {
     return this.#current.byPattern.matching(path).map(({ list }) => list)
   }
+}
+
+/** The version's path must match the list's glob. */
+function includes(list: Selector, version: Version): boolean {
+  return list.conditions.length === 0 || list.accepts(version)
 }
 
 function indexesOf(lists: readonly KeptTarget[]): IndexedField[] {

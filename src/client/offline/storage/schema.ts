@@ -110,6 +110,8 @@ export interface KeptTarget {
   readonly target: string
   /** The fields of its declared indexes. */
   readonly index: readonly string[]
+  /** False if the device does not fetch the files of its entries. Default true. */
+  readonly files?: boolean | undefined
 }
 
 /** The lists of `sync.keep`. */
