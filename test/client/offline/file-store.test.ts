@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { FileStore } from '../../../src/client/offline/files/file-store.ts'
 import { copyUnreferenced, takeOver } from '../../../src/client/offline/session/takeover.ts'
+import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import type { FileRow } from '../../../src/client/offline/storage/schema.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
@@ -20,6 +21,26 @@ function device() {
   const chunks = () => quota.rows.filter((row) => row.includes('"text":'))
   return { userOf, chunks }
 }
+
+/** The files of one user in two tabs, which share their engine. */
+function twoTabs(): [FileStore, FileStore] {
+  const open = (engine: Engine) => new Storage(system, (begin) => begin(engine))
+  const bytes = { own: open(new MemoryEngine()), cache: open(new MemoryEngine()) }
+  const rows = new MemoryEngine()
+  return [new FileStore(system, open(rows), bytes), new FileStore(system, open(rows), bytes)]
+}
+
+test('the cached rows include a change that was queued ahead of their read', async () => {
+  const [files] = twoTabs()
+  const [first, second] = [photo(10), photo(20)]
+  for (const { file, blob } of [first, second]) await files.cache(file, blob)
+  await files.rowsAndClaims()
+  await files.update([first.file.$file], () => ({ isUnsent: true }))
+  const updating = files.update([second.file.$file], () => ({ isUnsent: true }))
+  const [rows] = await files.rowsAndClaims()
+  await updating
+  expect(rows.map(({ isUnsent }) => isUnsent)).toEqual([true, true])
+})
 
 test("recycling removes delivered and fetched files, and none of another user's", async () => {
   const { userOf, chunks } = device()
@@ -61,6 +82,15 @@ test('an unsent file stays unsent, with its paths, if a download of the same byt
   const row = await files.row(file.$file)
   expect(row).toMatchObject({ isUnsent: true, paths: ['checks/1'] })
   expect((await files.read(row!)).size).toBe(10)
+})
+
+test('an eviction spares a file that another tab has made unsent since this one read its row', async () => {
+  const [evicting, other] = twoTabs()
+  const { file, blob } = photo(10)
+  await evicting.cache(file, blob)
+  await evicting.rowsAndClaims()
+  await other.update([file.$file], () => ({ isUnsent: true, paths: ['checks/1'] }))
+  expect(await evicting.evictShare(1)).toBe(false)
 })
 
 test.each(['evict', 'remove'])(

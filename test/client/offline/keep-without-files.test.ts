@@ -22,7 +22,7 @@ async function fieldService() {
   await node.state.patch('jobs/open', { open: true })
   const engines = new Map<string, LastingEngine>()
   const storage = async (name: string) =>
-    engines.getOrInsertComputed(name, () => new LastingEngine())
+    engines.get(name) ?? engines.set(name, new LastingEngine()).get(name)!
   const downloads: string[] = []
   const fetch: typeof system.fetch = (url, request) => {
     const job = /files\/jobs\/(\w+)/.exec(String(url))?.[1]
@@ -118,6 +118,17 @@ test('a tab without files leaves those that another tab or an earlier start has 
   await settle(later)
   expect(await hashOfBlob(await later.files.get('jobs/done', done))).toBe(done.$file)
   expect(downloads.sort()).toEqual(['done', 'open'])
+})
+
+test('two tabs with files fetch each file once, and both count it', async () => {
+  const { node, downloads, openTab } = await fieldService()
+  const tabs = [openTab(['jobs/*']), openTab(['jobs/*'])]
+  for (const tab of tabs) await settle(tab)
+  await stored(node, 'jobs/next', BYTES)
+  for (const tab of tabs) await tab.sync.caughtUp()
+  await expect.poll(() => downloads).toContain('next')
+  await expect.poll(() => tabs.map((tab) => tab.sync.state.files.missing)).toEqual([0, 0])
+  expect(downloads.sort()).toEqual(['done', 'next', 'open'])
 })
 
 test('no file counts as missing during the load if no list has files', async () => {

@@ -181,10 +181,17 @@ export class DeviceFiles implements LocalFiles {
     const version = this.#table.get(path)
     const hashes = filesIn(version?.data)
     const isKept = hashes.length > 0 && this.#lists.acceptWithFiles(version!)
-    const wasUnkept = this.#unkept.delete(path) && this.#isUsed
-    if (isKept) this.#kept.set(path, referencesIn(JSON.parse(version!.data!)))
-    else if (hashes.length > 0) this.#unkept.set(path, hashes)
-    return isKept || this.#kept.delete(path) || wasUnkept
+    const unkept = this.#unkept.get(path)
+    this.#unkept.delete(path)
+    if (isKept) {
+      const before = this.#kept.get(path)
+      const references = referencesIn(JSON.parse(version!.data!))
+      this.#kept.set(path, references)
+      return JSON.stringify(before) !== JSON.stringify(references)
+    }
+    if (hashes.length > 0) this.#unkept.set(path, hashes)
+    const hasLostFile = unkept?.some((hash) => !hashes.includes(hash)) === true
+    return this.#kept.delete(path) || (hasLostFile && this.#isUsed)
   }
 
   /** Resolves once the sync state counts the missing files of the lists that are kept now. */
@@ -200,8 +207,13 @@ export class DeviceFiles implements LocalFiles {
     return this.#unsent.length
   }
 
-  /** Loads the pending files, and resumes their transfers. */
-  async load(): Promise<void> {
+  /** Loads the pending files of all tabs, and resumes their transfers. */
+  load(): Promise<void> {
+    this.store.records.invalidate()
+    return this.#resume()
+  }
+
+  async #resume(): Promise<void> {
     this.#isLoaded = true
     await this.#survey()
     if (this.#isUsed) this.#wake()
@@ -215,7 +227,7 @@ export class DeviceFiles implements LocalFiles {
     try {
       await this.store.put({ ...file }, content)
       this.#failures.delete(file.$file)
-      await this.load()
+      await this.#resume()
     } catch (error) {
       throw storageError(error)
     }
@@ -269,7 +281,7 @@ export class DeviceFiles implements LocalFiles {
       const stored = this.store.update(hashes, (row) => applyEdits(row, edits))
       this.#noted = Promise.allSettled([this.#noted, stored]).then(() => undefined)
       // The survey ends an upload that is under way.
-      stored.then(() => this.load()).catch((error: unknown) => this.#fail('', error))
+      stored.then(() => this.#resume()).catch((error: unknown) => this.#fail('', error))
     }
   }
 
@@ -316,6 +328,8 @@ export class DeviceFiles implements LocalFiles {
   /** Stores references. Returns a function that removes the new ones, so that a refused write attaches no file. */
   async #noteAhead(claims: readonly ClaimRow[]): Promise<() => Promise<void>> {
     const { store } = this
+    // The undo must not take what another tab has noted.
+    store.records.invalidate(claims.flatMap((claim) => [claim.key, `file ${hashOf(claim)}`]))
     const [rows, stored] = await store.rowsAndClaims()
     const added = new Map(claims.map((claim) => [claim.key, claim]))
     for (const { key } of stored) added.delete(key)
@@ -364,6 +378,7 @@ export class DeviceFiles implements LocalFiles {
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
     this.#failures.clear()
+    this.store.records.invalidate()
     for (const claims of this.#unnoted.splice(0)) this.#note(claims)
     if (this.#isUsed) this.#wake()
   }
@@ -436,7 +451,11 @@ export class DeviceFiles implements LocalFiles {
   }
 
   async #work(): Promise<void> {
-    await this.#remove(await this.#survey())
+    // Another tab may have settled a claim, or may need a file that seems needless.
+    if ((await this.#survey()).length + this.#claims.length > 0) {
+      this.store.records.invalidate()
+      await this.#remove(await this.#survey())
+    }
     await this.dropReplaced()
     for (const { file } of this.#unsent)
       if (!this.#replaced.has(file.$file))
@@ -446,6 +465,7 @@ export class DeviceFiles implements LocalFiles {
     for (const [path, file] of this.#missing.values()) {
       if (!this.#fits(file)) continue
       const isTried = await this.#try(file.$file, async (transport) => {
+        if (await this.store.row(file.$file)) return this.#followOtherTab()
         const content = await transport.download(path, file, false)
         // The storage may belong to nobody by now, so that no eviction or erase would reach the file.
         if (this.#closing.signal.aborted) return
@@ -466,6 +486,12 @@ export class DeviceFiles implements LocalFiles {
       this.#isDue ||= spare.length > 0
     }
     if (this.#failures.size === 0) this.#retries = 0
+  }
+
+  /** Reads all rows in the next round, since another tab has made a transfer that this one was about to begin. */
+  #followOtherTab(): void {
+    this.store.records.invalidate()
+    this.#isDue = true
   }
 
   /**
@@ -606,7 +632,8 @@ export class DeviceFiles implements LocalFiles {
     const isAhead = [...this.#written.values(), ...this.#sending].some(
       (each) => hashOf(each) === hash,
     )
-    if (!row || !isToSend(row) || (isAhead && this.#sentAhead.has(hash))) return
+    if (!row || !isToSend(row)) return store === this.store ? this.#followOtherTab() : undefined
+    if (isAhead && this.#sentAhead.has(hash)) return
     const tried = isAhead ? [] : row.paths.slice(0, MAX_PATHS)
     const progressed = (received: number): void => {
       this.#received.set(hash, received)

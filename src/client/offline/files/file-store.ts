@@ -10,6 +10,7 @@ import { type IsKnown, noteReferences, queuedClaims } from '../outbox/references
 import { isFull } from '../error.ts'
 import { hasIndexedDb } from '../storage/browser.ts'
 import type { Storage } from '../storage/storage.ts'
+import { FileRecords } from './file-records.ts'
 
 const RECORD = ['record'] as const
 
@@ -68,6 +69,7 @@ function mayBeGrowing(row: FileRow, nowMs: number): boolean {
 export class FileStore {
   /** The set-aside entries that are only in memory. */
   unsavedCopies: ReadonlyMap<string, SetAsideRow> = new Map()
+  readonly records: FileRecords
   readonly #platform: Platform
   readonly #storage: Storage
   readonly #bytes: ByteStorages
@@ -77,6 +79,7 @@ export class FileStore {
     this.#platform = platform
     this.#storage = storage
     this.#bytes = bytes
+    this.records = new FileRecords(storage)
   }
 
   rows(): Promise<FileRow[]> {
@@ -104,9 +107,9 @@ export class FileStore {
     return this.#storage.change(RECORD, (tables) => noteReferences(tables, written, isKnown))
   }
 
-  /** Lists both kinds in one pass over their table, and the files of set-aside entries, which the node may lack. */
+  /** Lists both kinds from {@link FileStore.records}, and the files of set-aside entries, which the node may lack. */
   async rowsAndClaims(): Promise<[FileRow[], ClaimRow[], pinned: Set<FileRow>]> {
-    const all = await this.#storage.read(RECORD, ({ records }) => records.all())
+    const all = await this.records.read()
     const rows = all.filter((row): row is FileRow => 'file' in row)
     const copies = [
       ...all.filter((row): row is SetAsideRow => 'lost' in row),
@@ -142,7 +145,7 @@ export class FileStore {
 
   /** Stores a file added on this device. To make room, evicts files that a node already has. */
   async put(file: FileReference, content: Content): Promise<void> {
-    const rows = await this.#rowsWithBytes()
+    const rows = this.maxBytes < Infinity ? await this.#rowsWithBytes() : []
     const nowMs = this.#platform.nowMs()
     const rank = (row: FileRow) => Number(awaitsWrite(row, nowMs) || isCopied(row))
     rows.sort((a, b) => rank(a) - rank(b) || a.atMs - b.atMs)
@@ -274,6 +277,8 @@ export class FileStore {
         // A full storage may not open before the eviction.
         .then(Boolean, () => true)
     const rows: FileRow[] = []
+    // Another tab may have given a spare file something to send.
+    this.records.invalidate()
     const [all, , pinned] = await this.rowsAndClaims()
     for (const row of all)
       // No eviction may take the file of a set-aside entry.

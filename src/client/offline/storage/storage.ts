@@ -4,7 +4,7 @@ import type { PendingWrite } from '../../writes.ts'
 import { ReusedError } from '../error.ts'
 import { byTimestamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
-import type { ChunkCipher, Engine, Row, Step, TableName } from './engine.ts'
+import type { ChunkCipher, Engine, Row, Step, Table, TableName } from './engine.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
@@ -44,6 +44,8 @@ export class Storage {
   onErased: (() => void) | undefined
   /** Called when a transaction finds that the storage has passed to another token. */
   onReused: (() => void) | undefined
+  /** Called after this tab may have changed rows of the table `record`. Without keys, any row may have changed. */
+  onRecordsChanged: ((keys?: readonly string[]) => void) | undefined
   /** Called first in each transaction, which it may refuse by throwing. */
   beforeTransaction: (() => void) | undefined
   /** An in-memory copy of the pending writes, used to restore them if the browser wipes the database. */
@@ -140,11 +142,14 @@ export class Storage {
     run: Transaction<T>,
     isRepeatable = false,
   ): Promise<T> {
+    const keys: string[] = []
     const checked = this.#typed(async (tables) => {
       if (names.includes('record')) await this.clientIn(tables)
       return run(tables)
-    })
-    return this.#run((engine) => engine.change(names, checked, isRepeatable))
+    }, keys)
+    return this.#run((engine) => engine.change(names, checked, isRepeatable)).finally(() =>
+      this.onRecordsChanged?.(keys),
+    )
   }
 
   /** Changes the rows of the table `record` that belong to all users of the device, and so outlive an erase. */
@@ -178,16 +183,21 @@ export class Storage {
 
   /** Deletes rows, as {@link Engine.purge} does. */
   async purge(names: readonly TableName[], run: Transaction<void>): Promise<void> {
-    const step = this.#typed(run)
+    const keys: string[] = []
+    const step = this.#typed(run, keys)
     const purge = (engine: Engine) => {
       // An erase must cover those rows too.
       engine.repeatPuts?.()
       return engine.purge?.(names, step) ?? engine.change(names, step)
     }
-    if (this.#opening !== undefined) return this.#run(purge)
-    // Skip the initialisation, which needs room.
-    const engine = await this.#connect((bare) => Promise.resolve(bare))
-    await purge(engine).finally(() => engine.close())
+    try {
+      if (this.#opening !== undefined) return await this.#run(purge)
+      // Skip the initialisation, which needs room.
+      const engine = await this.#connect((bare) => Promise.resolve(bare))
+      await purge(engine).finally(() => engine.close())
+    } finally {
+      this.onRecordsChanged?.(keys)
+    }
   }
 
   /**
@@ -278,10 +288,11 @@ export class Storage {
     }
   }
 
-  #typed<T>(run: Transaction<T>): Step<T> {
+  /** @param keys gets the keys of the rows that the transaction writes in the table `record` */
+  #typed<T>(run: Transaction<T>, keys?: string[]): Step<T> {
     return async (tables) => {
       this.beforeTransaction?.()
-      return run(rowsIn(tables))
+      return run(rowsIn(keys ? { ...tables, record: trackWrites(tables.record, keys) } : tables))
     }
   }
 
@@ -315,10 +326,29 @@ export class Storage {
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
     await engine.change(['record', 'outbox', 'refused'], create)
+    // The browser may have wiped the database while it was closed.
+    this.onRecordsChanged?.()
     this.#opened = engine
     this.#hasLog = engine.compactLog !== undefined
     this.readsOnDemand = engine.readsOnDemand === true
     return engine
+  }
+}
+
+/** Wraps the table `record`, and adds the key of each row that is put or deleted to `keys`. */
+function trackWrites(table: Table, keys: string[]): Table {
+  return {
+    get: (key) => table.get(key),
+    all: () => table.all(),
+    clear: () => table.clear(),
+    put(row) {
+      keys.push(String((row as { key: unknown }).key))
+      table.put(row)
+    },
+    delete(key) {
+      keys.push(String(key))
+      table.delete(key)
+    },
   }
 }
 
