@@ -3,13 +3,29 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, browserOn, KEPT, stockedNode } from './catalogue.ts'
-import { RELEASES, ADA, reading, untilGreeted } from './early-answers.ts'
+import { RELEASES, ADA, isEarly, reading, untilGreeted } from './early-answers.ts'
 import { loadFrozen } from './frozen.ts'
 
-test('a greeting with a conditional permission ends the early answers', async () => {
+test('under a row-level permission, a loading tab answers early, and drops revoked entries when it syncs', async () => {
+  const browser = browserOn(undefined, ADA)
+  const node = await stockedNode(await reading({ where: { left: 9 } }))
+  await browser.stockUp(node.url)
+  await node.state.patch('articles/1', { left: 0 })
+  const { tab, resume } = await browser.loading(node.url)
+  await expect.poll(() => tab.sync.state.rights).toBeDefined()
+  // The greeting reaches the storage after the sync state, and an answer of the node takes longer than that.
+  await fetch(`${node.url}/readyz`, { method: 'HEAD' })
+  expect(await isEarly(tab.get('articles/2'))).toBe(true)
+  const revoked = tab.watch('articles/1')
+  resume()
+  await tab.sync.caughtUp()
+  expect([revoked.value, await tab.get('articles/1')]).toEqual([null, null])
+})
+
+test('a greeting with narrower permissions ends the early answers', async () => {
   const browser = browserOn(undefined, ADA)
   await browser.stockUp((await stockedNode(await reading({}))).url)
-  const node = await runningNode(await reading({ where: { left: 1 } }))
+  const node = await runningNode(await reading({ paths: ['articles/2'] }))
   await untilGreeted((await browser.loading(node.url)).tab)
 })
 

@@ -45,11 +45,15 @@ export class QuickStart {
     this.#isEnded = true
   }
 
-  /** @param mayRemove false if entries that are now unreadable may first have to be set aside */
-  greeted({ rights, conditional = [] }: Hello, mayRemove: boolean): void {
-    const isNarrower = !areCovered(this.snapshot.rights, rights.read)
-    if (isNarrower && mayRemove) this.permissions.push(rights.read)
-    if (isNarrower || conditional.length > 0) this.end()
+  /**
+   * Ends the early answers if the permissions have narrowed. Row-level permissions don't end them: only the sync finds
+   * the entries that those hide, so a read that waited for the load would get the same answer.
+   * @param mayRemove false if entries that are now unreadable may first have to be set aside
+   */
+  greeted({ rights }: Hello, mayRemove: boolean): void {
+    if (areCovered(this.snapshot.rights, rights.read)) return
+    if (mayRemove) this.permissions.push(rights.read)
+    this.end()
   }
 
   /** Resolves once the running reads have ended. The load gives way to them. */
