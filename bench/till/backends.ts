@@ -9,6 +9,12 @@ export interface Backend {
   /** Writes up to 1,000 articles. */
   write(articles: readonly Article[]): Promise<unknown>
   countSales(): Promise<number>
+  /** Absent if the server has no counters, so that a sale moves no stock. */
+  readonly stock?: {
+    /** Gives up to 1,000 articles a stock of 0. */
+    create(articles: readonly Article[]): Promise<unknown>
+    total(): Promise<number>
+  }
   restart(): Promise<void>
   stop(): Promise<void>
 }
@@ -24,6 +30,17 @@ export async function skerryBackend(): Promise<Backend> {
       return ask(server, 'POST', '_skerry/batch', writes)
     },
     countSales: async () => (await ask<{ count: number }>(server, 'GET', 'sales/*?count')).count,
+    stock: {
+      create(articles) {
+        const data = { left: 0 }
+        const writes = articles.map(({ id }) => ({ op: 'set', path: `stock/${id}`, data }))
+        return ask(server, 'POST', '_skerry/batch', writes)
+      },
+      async total() {
+        const entries = await ask<{ data: { left: number } }[]>(server, 'GET', 'stock/*')
+        return entries.reduce((sum, { data }) => sum + data.left, 0)
+      },
+    },
     restart: async () => void (node = await node.restart()),
     stop: () => node.stop(),
   }

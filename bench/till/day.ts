@@ -10,6 +10,10 @@ import type { Turns } from './turns.ts'
 export const WAITING = 5000
 const ROUNDS = 3
 const RELOADS = 9
+/** The lines of a sale, and the number of different sales. Only the articles in those have a stock. */
+const LINES = 4
+const BASKETS = 250
+const EARLY_SCANS = 10
 const PAGE = 50
 const SUGGESTIONS = 20
 const KEYSTROKES = ['S', 'Se', 'Sen', 'Seno', 'Senod', 'T', 'To', 'Tor', 'Tori', 'Toril']
@@ -63,13 +67,15 @@ export async function* playDay(scene: Scene): Turns<Times> {
   const sales = (count: number) =>
     Array.from({ length: count }, () => ({
       ...{ id: `s${1_000_000 + sold++}`, at: new Date().toISOString(), till: 3, cents: 1234 },
-      lines: spread(4, sold % 1000).map(({ id, cents }) => ({ id, cents, amount: 1 })),
+      lines: spread(LINES, sold % BASKETS).map(({ id, cents }) => ({ id, cents, amount: 1 })),
     }))
 
+  await backend.stock?.create(Array.from({ length: BASKETS }, (_, n) => spread(LINES, n)).flat())
   yield
   const firstSync = await online(`await ${OPEN}.load()`)
   await timed(page, 'await till.index?.()')
   const [reloads, firstSorts, loads, blocks] = [[] as number[], [] as number[], [] as number[], [0]]
+  const earlyScans: number[] = []
   const takeBlocks = () =>
     page.evaluate<number[]>('blocks.splice(0).map(({ duration }) => duration)')
   for (let round = 0; round < RELOADS; round++) {
@@ -78,6 +84,7 @@ export async function* playDay(scene: Scene): Turns<Times> {
     const loadMs = await page.evaluate<number>('performance.now()')
     reloads.push(loadMs + (await scan(spread(1, 77 + round))))
     firstSorts.push(await firstPages(1))
+    earlyScans.push(await scan(spread(EARLY_SCANS, 100 + round)))
     loads.push(
       ...(await page.evaluate<number[]>('till.warmUp?.().then(() => [performance.now()]) ?? []')),
     )
@@ -87,6 +94,7 @@ export async function* playDay(scene: Scene): Turns<Times> {
   const start = {
     reload: median(reloads),
     firstSort: median(firstSorts),
+    earlyBarcode: median(earlyScans),
     load: loads.length > 0 ? median(loads) : undefined,
   }
   if (scene.endsAfterReloads) return start
@@ -128,6 +136,7 @@ export async function* playDay(scene: Scene): Turns<Times> {
     deliveries.push(await online('await till.deliver()'))
     blocks.push(...(await takeBlocks()))
     deepStrictEqual(await backend.countSales(), sold)
+    if (backend.stock) deepStrictEqual(await backend.stock.total(), -LINES * sold)
   }
   return {
     ...{ firstSync, barcode, firstPage, keystroke },

@@ -14,13 +14,22 @@ async function storedIndexes() {
 }
 
 export function open(origin) {
-  const client = connect(origin, { offline: true, keep: ['articles/*'] })
+  const client = connect(origin, { offline: true, keep: ['articles/*', 'stock/*'] })
   const list = async (options) => (await client.list('articles/*', options)).map(({ data }) => data)
   const until = (holds) =>
     new Promise((resolve) => client.sync.subscribe((state) => holds(state) && resolve()))
   // A browser sends this event when its network is back. The client then ends its pause.
   const reconnect = () => globalThis.dispatchEvent(new globalThis.Event('online'))
-  const sell = (sale) => client.push('sales/*', sale)
+  // The same batch as in the till starter.
+  const sell = (sale) =>
+    client.batch([
+      { op: 'push', path: 'sales/*', data: sale },
+      ...sale.lines.map(({ id, amount }) => ({
+        op: 'add',
+        path: `stock/${id}`,
+        data: { left: -amount },
+      })),
+    ])
   return {
     load: () => until(({ complete }) => complete),
     // The client stores an index for each field that a query has used.
