@@ -39,6 +39,7 @@ import { subscription } from './table/subscription.ts'
 import { thinLinks } from './table/thin-links.ts'
 import { CHROMIUM, till } from './table/till.ts'
 import { transactions } from './table/transactions.ts'
+import { besideZero, missingForZero } from './table/zero.ts'
 
 const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 
@@ -46,6 +47,7 @@ const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 const QUESTIONS = {
   till,
   besideCouchDb,
+  besideZero,
   eventLog,
   socketWrites,
   storeWrites,
@@ -93,7 +95,7 @@ const missingOfComparisons = [
   ...(pathOf(COUCHDB) ? [] : ['couchdb (and so PouchDB and RxDB)']),
   ...(CHROMIUM ? [] : ['chromium']),
 ]
-const missing = [...missingOfTable, ...missingOfComparisons]
+const missing = [...missingOfTable, ...missingOfComparisons, ...missingForZero()]
 const rows: Row[] = []
 const failures: string[] = []
 for (const [name, question] of Object.entries(QUESTIONS)) {
@@ -111,7 +113,8 @@ writeFileSync(new URL('../bench.json', import.meta.url), `${JSON.stringify(found
 if (failures.length === 0 && flags.write) {
   for (const section of sections) {
     const events = missing.filter((program) => program === 'nats-server')
-    const leftOut = { table: missingOfTable, events }[section.name] ?? missingOfComparisons
+    const leftOut =
+      { table: missingOfTable, events, zero: [] }[section.name] ?? missingOfComparisons
     await writeSection(section, footnoteOf(leftOut))
   }
 }

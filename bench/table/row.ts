@@ -15,7 +15,7 @@ export interface Peer {
 /** One answer. With a peer the goal is for ours divided by the first one, else for ours. */
 export interface Row {
   /** The comparison that the row belongs to, which has a table of its own. Default: the table of the node. */
-  readonly section?: 'till' | 'couchdb' | 'events'
+  readonly section?: 'till' | 'couchdb' | 'zero' | 'events'
   readonly question: string
   /** Entries that the node stored or that the work was about, if the answer may depend on it. */
   readonly entries?: number
