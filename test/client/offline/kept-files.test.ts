@@ -3,7 +3,9 @@ import { WebSocket } from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { system } from '../../../src/client/system.ts'
+import { stored as storedPhoto } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
+import { tablet } from './tablet.ts'
 
 test.each([
   ['globs', (project: string) => `${project}/*`],
@@ -42,3 +44,16 @@ test.each([
     expect([await stored(), downloads]).toEqual([[keys[0]], 2])
   },
 )
+
+test('a copied reference at the start of a backlog ceases to count as unsent', async () => {
+  const node = await runningNode()
+  const photo = await storedPhoto(node, 'articles/1')
+  const device = tablet()
+  const offline = await device.start()
+  await offline.set('sales/first', { photo })
+  await Promise.all(Array.from({ length: 900 }, (_, n) => offline.set(`sales/${n}`, n)))
+  expect(offline.sync.state.files.unsent).toBe(1)
+  const online = await device.start(node)
+  await expect.poll(() => online.sync.state).toMatchObject({ online: true, pending: 0 })
+  await expect.poll(() => online.sync.state.files.unsent).toBe(0)
+})

@@ -256,6 +256,8 @@ export class DeviceFiles implements LocalFiles {
     const before = this.#written
     // Spare the writes without files a walk through the whole outbox.
     if ('appended' in change && claimsOf(change.appended).length === 0) return
+    // The storage shows the writes of a backlog as delivered only at its end, so their claims wait until then.
+    if (this.#hasOpenClaims) this.#wake()
     if ('settled' in change && before.size + this.#replaced.size === 0) return
     this.#written = queuedClaims(writes)
     // A write has recorded its paths, but a tab that did not know of it yet may have sent the file and cleared them.
@@ -452,7 +454,7 @@ export class DeviceFiles implements LocalFiles {
 
   async #work(): Promise<void> {
     // Another tab may have settled a claim, or may need a file that seems needless.
-    if ((await this.#survey()).length + this.#claims.length > 0) {
+    if ((await this.#survey()).length > 0 || this.#hasOpenClaims) {
       this.store.records.invalidate()
       await this.#remove(await this.#survey())
     }
@@ -578,9 +580,14 @@ export class DeviceFiles implements LocalFiles {
     }
   }
 
+  /** True if some claim waits neither for its write nor for a retry. */
+  get #hasOpenClaims(): boolean {
+    return this.#claims.some(({ key }) => !this.#written.has(key) && !this.#failures.has(key))
+  }
+
   /** Asks the node about each delivered claim that no upload of this device is going to settle. */
   async #checkClaims(): Promise<void> {
-    if (this.#claims.every(({ key }) => this.#written.has(key) || this.#failures.has(key))) return
+    if (!this.#hasOpenClaims) return
     for (const claim of await this.store.deliveredClaims()) {
       const { key, path } = claim
       if (this.#sending.some((each) => each.key === key)) continue
