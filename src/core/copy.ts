@@ -1,5 +1,5 @@
 import { elementsIn, fieldsIn } from './json.ts'
-import { mapWithPlaces } from './list-places.ts'
+import { mapChanged } from './list-places.ts'
 import { isGlob } from './path.ts'
 import { isObject, readEntry, readValue, type StateEntry, type Value } from './value.ts'
 
@@ -116,7 +116,7 @@ export function patched(
 /** Returns a value equal to `after` that reuses the unchanged objects of `before` (structural sharing). */
 export function sharedValue(before: Value | undefined, after: Value): Value {
   if (before === undefined || !isList(before) || !isList(after)) return shared(before, after)
-  const entries = mapWithPlaces(after, before, (entry, at) => shared(before[at], entry))
+  const entries = mapChanged(after, before, before, (entry, at) => shared(before[at], entry))
   const isSame =
     entries.length === before.length && entries.every((entry, at) => entry === before[at])
   return isSame ? before : entries

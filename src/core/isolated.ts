@@ -1,4 +1,4 @@
-import { mapWithPlaces } from './list-places.ts'
+import { mapChanged, mapWithPlaces } from './list-places.ts'
 import { isObject, serializable, type StateEntry, type Value } from './value.ts'
 import type { Watched } from './watch.ts'
 
@@ -69,13 +69,14 @@ function copyOfList(
   before: readonly StateEntry[],
   copies: readonly StateEntry[],
 ): StateEntry[] {
-  const isChecked = list.length <= MAX_CHECKED_ENTRIES
-  return mapWithPlaces(list, before, (entry, at) => {
-    if (!isChecked && before[at] === entry) return copies[at]!
+  const copyEntry = (entry: StateEntry, at: number): StateEntry => {
     const copy = copyOf(entry, copies[at])
     // The app may have frozen a copy that is reused.
     return copy === copies[at] ? copy : serializable(copy)
-  })
+  }
+  return list.length <= MAX_CHECKED_ENTRIES
+    ? mapWithPlaces(list, before, copyEntry)
+    : mapChanged(list, before, copies, copyEntry)
 }
 
 export function isEqual(original: unknown, other: unknown): boolean {

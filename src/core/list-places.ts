@@ -29,3 +29,30 @@ export function mapWithPlaces<T extends Listed, R>(
     return convert(entry, place)
   })
 }
+
+/**
+ * Like {@link mapWithPlaces}, for a list whose old version was mapped to `mapped`. An entry that is the same object as
+ * before keeps its result. The unchanged ends of the list are copied whole, which is far faster than a call for each.
+ */
+export function mapChanged<T extends Listed, R>(
+  list: readonly T[],
+  before: readonly T[],
+  mapped: readonly R[],
+  convert: (entry: T, place: number) => R,
+): R[] {
+  const shorter = Math.min(list.length, before.length)
+  let head = 0
+  while (head < shorter && list[head] === before[head]) head++
+  let tail = 0
+  while (head + tail < shorter && list[list.length - 1 - tail] === before[before.length - 1 - tail])
+    tail++
+  const middle = mapWithPlaces(
+    list.slice(head, list.length - tail),
+    before.slice(head, before.length - tail),
+    (entry, at) => {
+      if (at < 0) return convert(entry, -1)
+      return before[head + at] === entry ? mapped[head + at]! : convert(entry, head + at)
+    },
+  )
+  return mapped.slice(0, head).concat(middle, mapped.slice(before.length - tail, before.length))
+}
