@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Remote } from '../../../src/cli/remote.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -375,6 +376,31 @@ test.each([[['--update']], [[]]])(
     expect(await held()).toHaveLength(4)
   },
 )
+
+test.each([200, 2000])('a new numeric id lists few of %i entries', async (count) => {
+  const { state, command } = await shop()
+  const ids = Array.from({ length: count }, (_, n) => 1000 + n)
+  await Promise.all(
+    ['0042', '+43', ...ids].map((id) => state.set(`articles/${id}`, { id, name: 'Pen' })),
+  )
+  const ask = vi.spyOn(Remote.prototype, 'ask')
+  onTestFinished(() => ask.mockRestore())
+  const { stderr } = await run(command('id,name\n42,Biro\n43,Ink\n', '--dry-run'))
+  expect(stderr).toMatch(/'42' beside '0042'.*'43' beside '\+43'/)
+  const reads = ask.mock.calls.filter(([method]) => method === 'GET')
+  expect(reads.map(([, target]) => target)).toEqual([
+    '/articles/0*?limit=50',
+    '/articles/%2B*?limit=50',
+    '/articles/*?limit=50',
+  ])
+})
+
+test('a shortened id is found once among many that begin with 0', async () => {
+  const { state, command } = await shop()
+  await Promise.all(Array.from({ length: 1100 }, (_, n) => state.set(`articles/00${n + 10}`, {})))
+  const { stderr } = await run(command('id,name\n10,Biro\n1109,Ink\n', '--dry-run'))
+  expect(stderr.match(/beside '\d+'/g)?.sort()).toEqual(["beside '0010'", "beside '001109'"])
+})
 
 test.each([[['--update']], [[]]])(
   'an export from before a revert does not bring back the import with %j',

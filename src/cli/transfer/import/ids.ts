@@ -7,7 +7,7 @@ import type { PathRecord } from './placing.ts'
 
 /**
  * Warns of each row that would create `42` instead of updating `0042`, unless the file has both, and of rounded ids.
- * @param pages the glob's entries, which are read only if a new id is a number
+ * @param pages at least the entries whose id begins with `0` or `+`, which are read only if a new id is a number
  */
 export async function shortenedIdWarnings(
   records: readonly PathRecord[],

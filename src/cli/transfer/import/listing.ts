@@ -9,6 +9,9 @@ export type EntryPages = AsyncIterable<readonly ReadonlyMap<string, string>[]>
 const FIRST_PAGE = 50
 const PAGE = 1000
 
+/** The most pages to list of a glob such as `articles/0*`. The node reads all of its entries for each page. */
+const MAX_PREFIX_PAGES = 2
+
 /** Yields a glob's entries, page by page; none if the caller may not list it. */
 export async function* entryPages(glob: string, remote: Remote): EntryPages {
   let query: string | undefined = `limit=${FIRST_PAGE}`
@@ -22,4 +25,20 @@ export async function* entryPages(glob: string, remote: Remote): EntryPages {
   } catch (error) {
     if (!(error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code))) throw error
   }
+}
+
+/** Yields the entries of a glob whose id begins with `0` or `+`. If those are many, it yields all its entries. */
+export async function* paddedEntryPages(glob: string, remote: Remote): EntryPages {
+  const padded: ReadonlyMap<string, string>[] = []
+  for (const prefix of ['0', '+']) {
+    let pages = 0
+    for await (const page of entryPages(`${glob.slice(0, -1)}${prefix}*`, remote)) {
+      if (++pages > MAX_PREFIX_PAGES) {
+        yield* entryPages(glob, remote)
+        return
+      }
+      padded.push(...page)
+    }
+  }
+  yield padded
 }

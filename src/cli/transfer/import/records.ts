@@ -18,7 +18,7 @@ import {
 } from './effects.ts'
 import { matchedHeadings, withFields } from './headings.ts'
 import { shortenedIdWarnings } from './ids.ts'
-import { entryPages } from './listing.ts'
+import { entryPages, paddedEntryPages } from './listing.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 import { namesIn } from './names.ts'
@@ -119,7 +119,7 @@ async function effectsOf(
       records.filter((record) => !compared.has(record)),
       remote,
     )
-  const warnings = await shortenedIdWarnings(records, compared, entryPages(into, remote))
+  const warnings = await shortenedIdWarnings(records, compared, paddedEntryPages(into, remote))
   const notes: string[] = []
   // JSON that replaces its entries is imported unchanged, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
