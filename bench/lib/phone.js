@@ -2,6 +2,7 @@
 import { ok } from 'node:assert'
 import process from 'node:process'
 import { DatabaseSync } from 'node:sqlite'
+import { setImmediate } from 'node:timers'
 import { WebSocket } from 'ws'
 import { connect, sqliteStorage } from '../../dist/src/client.js'
 
@@ -19,7 +20,13 @@ const { promise: greetedOrFailed, resolve } = Promise.withResolvers()
 class ObservedSocket extends WebSocket {
   constructor(...given) {
     super(...given)
-    this.once('message', resolve).once('close', resolve)
+    this.once('close', resolve)
+  }
+
+  // A client reports its device once it has applied the node's greeting.
+  send(text) {
+    if (text.includes('"path":"device"')) this.once('message', () => setImmediate(resolve))
+    super.send(text)
   }
 }
 const before = process.threadCpuUsage()
@@ -35,7 +42,8 @@ const reads = {
 }
 // An app draws its first screen before it reads, and a near node has greeted it by then.
 await greetedOrFailed
-await new Promise((ready) => client.sync.subscribe((state) => state.ready && ready()))
+if (!client.sync.state.ready)
+  await new Promise((ready) => client.sync.subscribe((state) => state.ready && ready()))
 await reads[read]()
 const { user, system } = process.threadCpuUsage(before)
 process.stdout.write(`${(user + system) / 1000}`)
