@@ -23,6 +23,9 @@ const TICK = 'jobs/tick'
 const TOTAL = 'books/total'
 const INDEX = { 'charges/*': INDEXED_FIELDS, 'notes/*': INDEXED_FIELDS }
 
+/** The longest time for which a clock stays wrong. */
+const MAX_CLOCK_ERROR_MS = 20_000
+
 /** The time within which a node without faults begins a due task. */
 const PUNCTUAL_MS = 11_000
 
@@ -215,7 +218,7 @@ class Office {
       const byMs = random.pick([-10 * MINUTE_MS, -3000, 3000, 10 * MINUTE_MS])
       world.note(`the clock of ${name} steps by ${byMs} ms`)
       clock.step(byMs)
-      world.at(random.within([500, 20_000]), '', () => clock.step(-byMs))
+      world.at(random.within([500, MAX_CLOCK_ERROR_MS]), '', () => clock.step(-byMs))
     }
   }
 
@@ -246,6 +249,8 @@ class Office {
 
   async #restore(putBack: () => void): Promise<void> {
     const node = this.#node
+    // Under a clock that is minutes off, a restored leader can erase the additions of its follower, as the manual says.
+    await this.#world.run(MAX_CLOCK_ERROR_MS)
     this.#world.note('the office is restored')
     node.crash(false)
     putBack()
