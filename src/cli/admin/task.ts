@@ -41,9 +41,15 @@ async function list(flags: RemoteFlags & { json?: true }): Promise<void> {
   ])
   for (const line of table([['tasks', ...Object.values(COLUMNS), 'next'], ...rows]))
     await print(line)
-  const troubled = tasks.flatMap((survey) => survey.troubled)
-  if (troubled.length > 0) await print('')
-  for (const each of troubled) await print(`${each.path}: ${describeTrouble(each)}`)
+  const notes = tasks.flatMap(({ pattern, whyWaiting, troubled, unbooked }) => [
+    ...(whyWaiting ? [`${pattern}: ${whyWaiting}`] : []),
+    ...troubled.map((each) => `${each.path}: ${describeTrouble(each)}`),
+    ...(unbooked
+      ? [`${unbooked.path}: cancelled, and its outcome not stored; ${unbooked.error}`]
+      : []),
+  ])
+  if (notes.length > 0) await print('')
+  for (const note of notes) await print(note)
 }
 
 function describeTime(ms: number | undefined): string {
@@ -63,7 +69,8 @@ async function retry(glob: string, flags: RemoteFlags): Promise<void> {
   const pattern = plainPath(glob)
   const body = JSON.stringify({ retry: pattern })
   const text = await new Remote(flags).text('POST', ROUTE, { body, unhurried: true })
-  const { retried } = JSON.parse(text) as { retried: number }
+  const { retried, whyWaiting } = JSON.parse(text) as { retried: number; whyWaiting?: string }
+  if (retried > 0 && whyWaiting) return print(`Made ${nameTasks(retried)} due, but ${whyWaiting}.`)
   if (retried > 0) return print(`${nameTasks(retried)} will run now.`)
   if (isGlob(pattern)) return print(`No scheduled task under '${pattern}' has failed.`)
   process.exitCode = 1

@@ -18,6 +18,6 @@ function describeFault(returned: unknown, openReads: number): string | undefined
   return returned.every(isWrite) ? undefined : 'an item that is no write'
 }
 
-function isWrite(value: unknown): boolean {
+export function isWrite(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'op' in value
 }

@@ -1,5 +1,5 @@
 import type { Reads } from '../../core/reads.ts'
-import type { DataAt, TypedReads, Without } from '../../core/typed.ts'
+import type { DataAt, PathsOf, TypedReads, Without } from '../../core/typed.ts'
 import type { Misspelt, StateWrite } from '../../state/typed-state.ts'
 import type { ValueWrite } from '../../state/writes/value-requests.ts'
 
@@ -7,8 +7,8 @@ import type { ValueWrite } from '../../state/writes/value-requests.ts'
 type Unchecked = any
 
 /** The circumstances of one try of a scheduled task. */
-export interface TaskTry {
-  readonly path: string
+export interface TaskTry<Path = string> {
+  readonly path: Path
   /** The same for all tries of a task, also after a restore. Pass it to other systems as an idempotency key. */
   readonly key: string
   /** The number of this try, from 1. */
@@ -21,16 +21,16 @@ export interface TaskTry {
   readonly signal: AbortSignal
 }
 
-interface Definition<Read, Data, Outcome, Writes> {
+interface Definition<Read, Data, Outcome, Writes, Path = string> {
   /** Acts on the outside world, at least once. It throws to be tried again. It may use `server.state`. */
   readonly effect?:
-    ((read: Read, data: Data, task: TaskTry) => Outcome | Promise<Outcome>) | undefined
+    ((read: Read, data: Data, task: TaskTry<Path>) => Outcome | Promise<Outcome>) | undefined
   /** Reads entries and returns writes, like an action. They commit once, together with the end of the task. */
   readonly run?:
     | ((
         read: Read,
         data: Data,
-        task: TaskTry & { readonly outcome: Outcome },
+        task: TaskTry<Path> & { readonly outcome: Outcome },
       ) => Writes | Promise<Writes>)
     | undefined
   /** A cron pattern of five fields. The task then has a path instead of a glob, and the node keeps its entry. */
@@ -80,12 +80,15 @@ type ReadsFor<Paths> = unknown extends Paths ? Reads : TypedReads<Paths>
 
 type WriteFor<Paths> = unknown extends Paths ? ValueWrite : StateWrite<Paths>
 
+type PathFor<Pattern> = [Pattern] extends [never] ? string : PathsOf<Pattern>
+
 type DataFor<Paths, Pattern> = ([DataAt<Paths, Pattern>] extends [never]
   ? unknown
   : DataAt<Paths, Pattern>) & { readonly dueAt: number }
 
 /**
- * Has the compiler check a scheduled task against the app's paths. Its functions get the data of `Pattern`.
+ * Has the compiler check a scheduled task against the app's paths. Its functions get the data of `Pattern`, which a
+ * task with `cron` leaves out. Write `effect` above `run`, so that `outcome` gets its type.
  * @example
  * const charge = defineTask<Paths, 'charges/*'>()({
  *   effect: (read, { cents }, { key }) => provider.charge(cents, { idempotencyKey: key }),
@@ -97,7 +100,7 @@ export function defineTask<Paths = unknown, Pattern extends keyof Paths & string
     Outcome = undefined,
     Writes extends readonly WriteFor<Paths>[] = readonly WriteFor<Paths>[],
   >(
-    task: Definition<ReadsFor<Paths>, DataFor<Paths, Pattern>, Outcome, Writes> &
+    task: Definition<ReadsFor<Paths>, DataFor<Paths, Pattern>, Outcome, Writes, PathFor<Pattern>> &
       NoInfer<Without<unknown extends Paths ? never : Misspelt<Paths, Writes[number]>>>,
-  ): AnyTask => task
+  ): AnyTask => task as AnyTask
 }

@@ -3,7 +3,6 @@ import { backoffSpanMs } from '../../core/backoff.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { wholeTimestamp } from '../../core/merge/merge.ts'
 import { isGlob } from '../../core/path.ts'
-import type { Where } from '../../core/query/options.ts'
 import type { StateParts } from '../../state/parts.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { Selection } from '../../state/reads/selection.ts'
@@ -27,6 +26,9 @@ import {
 /** A try patches only these fields. A whole write would undo a cancel that is on its way from another node. */
 const PATCHED_FIELDS = '{"dueAt":0,"tries":0,"_task":0}'
 
+/** The number of tasks with `dueAt: 0` that are put in order at a time. */
+const MAX_QUEUED = 10_000
+
 /** A try as its entry records it. */
 export interface RecordedTry {
   readonly entry: Entry
@@ -45,6 +47,8 @@ export function findDueTime(entry: Entry): number {
 export class TaskEntries {
   readonly #parts: StateParts
   readonly #declared: DeclaredTask
+  /** The paths of tasks with `dueAt: 0`, the oldest last. The index has them by path, which may be a hash. */
+  #queue: string[] = []
 
   constructor(parts: StateParts, declared: DeclaredTask) {
     this.#parts = parts
@@ -62,8 +66,12 @@ export class TaskEntries {
       const entry = await this.#parts.store.read(pattern)
       return entry && typeof readTask(entry.data).dueAt === 'number' ? [entry] : []
     }
-    const atOnce = await this.#select({ dueAt: 0 }, limit)
-    const timed = await this.#select({ dueAt: { gte: MIN_DUE_MS, lte: MAX_DUE_MS } }, limit)
+    let atOnce = await this.#readQueue(limit)
+    if (atOnce.length < limit) {
+      await this.#fillQueue()
+      atOnce = await this.#readQueue(limit)
+    }
+    const timed = await this.#listTimed(limit)
     return [...atOnce, ...timed].sort((a, b) => findDueTime(a) - findDueTime(b))
   }
 
@@ -94,6 +102,11 @@ export class TaskEntries {
       })
     })
     return entry && { ...recorded!, entry }
+  }
+
+  /** True if the task was cancelled or replaced, so that no further try follows. */
+  async isGone({ entry, key }: RecordedTry): Promise<boolean> {
+    return readTask((await this.#parts.store.read(entry.path))?.data).record.key !== key
   }
 
   /** Counts the pause before the next try from the failure, unless somebody has changed the task meanwhile. */
@@ -140,7 +153,29 @@ export class TaskEntries {
     return attempt < (task.attempts ?? DEFAULT_ATTEMPTS) ? retryAt : null
   }
 
-  async #select(where: Where, limit: number): Promise<Entry[]> {
+  async #fillQueue(): Promise<void> {
+    const query = queryOf({ where: { dueAt: 0 }, order: 'asc' })
+    const oldest = new Selection(query.compare, MAX_QUEUED)
+    const options = { members: [], restart: () => oldest.clear() }
+    await this.#parts.search.each(this.#declared.pattern, query, options, (fields, place) =>
+      oldest.add(query.placeOf(place!, fields)),
+    )
+    this.#queue = Array.from(oldest.places(), ({ path }) => path).reverse()
+  }
+
+  /** Reads the oldest tasks of the queue, and drops those that have begun or gone. */
+  async #readQueue(limit: number): Promise<Entry[]> {
+    const found: Entry[] = []
+    while (found.length < limit && this.#queue.length > 0) {
+      const entry = await this.#parts.store.read(this.#queue.pop()!)
+      if (entry && readTask(entry.data).dueAt === 0) found.push(entry)
+    }
+    this.#queue.push(...found.map(({ path }) => path).reverse())
+    return found
+  }
+
+  async #listTimed(limit: number): Promise<Entry[]> {
+    const where = { dueAt: { gte: MIN_DUE_MS, lte: MAX_DUE_MS } }
     const query = queryOf({ where, orderBy: 'dueAt', order: 'asc', limit })
     const selection = new Selection(query.compare, limit)
     await this.#parts.search.select(this.#declared.pattern, query, selection)

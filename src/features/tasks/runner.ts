@@ -1,6 +1,8 @@
 import type { CancelTimer } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { excerpt } from '../../core/errors/excerpt.ts'
+import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import { isWrite } from '../../core/mistakes/returned.ts'
 import type { Reads } from '../../core/reads.ts'
 import { serial } from '../../core/serial.ts'
 import type { StateParts } from '../../state/parts.ts'
@@ -14,6 +16,7 @@ import {
 } from './definition.ts'
 import { endWithRun } from './ending.ts'
 import { type RecordedTry, TaskEntries } from './entries.ts'
+import type { UnbookedTask } from './status.ts'
 
 /** The longest time between two looks at the clock, which may jump, and at the pause, which may end. */
 const POLL_MS = 10_000
@@ -35,6 +38,8 @@ export class TaskRunner {
   readonly running = new Map<string, Running>()
   /** The last error of each task that has failed in this process, by key. */
   readonly causes = new Map<string, string>()
+  /** The last task that was cancelled after its effect, and whose `run` then failed. */
+  unbooked: UnbookedTask | undefined
   /** The number of tries that have begun. */
   begun = 0
   readonly #parts: StateParts
@@ -151,15 +156,22 @@ export class TaskRunner {
       this.#outcomes.delete(key)
       this.causes.delete(key)
     } catch (error) {
-      remember(this.causes, key, excerpt(messageOf(error)), MAX_CAUSES)
       this.#log('a scheduled task failed', error, entry.path)
-      // The entry has a time for the next try already, so this write may fail.
-      await this.#entries.postpone(recorded).catch((cause: unknown) => {
+      // The entry has a time for the next try already, so the store may fail here.
+      await this.#noteFailure(recorded, describeError(error)).catch((cause: unknown) => {
         this.#log("a scheduled task can't be postponed", cause, entry.path)
       })
     } finally {
       cancel()
     }
+  }
+
+  async #noteFailure(recorded: RecordedTry, error: string): Promise<void> {
+    const { entry, key } = recorded
+    remember(this.causes, key, error, MAX_CAUSES)
+    if (!(await this.#entries.isGone(recorded))) return this.#entries.postpone(recorded)
+    if (this.#outcomes.delete(key) && this.declared.task.run)
+      this.unbooked = { path: entry.path, error, atMs: this.#entries.nowMs }
   }
 
   async #perform(recorded: RecordedTry, signal: AbortSignal): Promise<void> {
@@ -179,7 +191,12 @@ export class TaskRunner {
       await Promise.race([performEffect(), aborted])
     }
     const end = this.#entries.planEnd(recorded)
-    if (run === undefined) return void (await this.#parts.store.write([end]))
+    if (run === undefined) {
+      if (Array.isArray(outcome) && outcome.some(isWrite))
+        refuseMistake("'effect' has returned writes, which nothing stores; return them from 'run'")
+      await this.#parts.store.write([end])
+      return
+    }
     await endWithRun(this.#parts, {
       path,
       key,
@@ -199,6 +216,13 @@ export class TaskRunner {
       count: (glob, options) => reads.count(glob, options),
     }
   }
+}
+
+/** Adds the cause of an error, without which that of `fetch` says nothing. */
+function describeError(error: unknown): string {
+  const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : ''
+  const message = messageOf(error)
+  return excerpt(message.includes(cause) ? message : `${message}: ${cause}`)
 }
 
 function rejectOnAbort(signal: AbortSignal): Promise<never> {

@@ -5,7 +5,7 @@ import type { StateParts } from '../../state/parts.ts'
 import type { Commit } from '../../store/entry-store.ts'
 import type { DeclaredTask } from './definition.ts'
 import { type TaskLog, TaskRunner } from './runner.ts'
-import { diagnoseTasks, type TaskSurvey } from './status.ts'
+import { type Circumstances, diagnoseTasks, explainWait, type TaskSurvey } from './status.ts'
 import { surveyTasks, visitTasks } from './survey.ts'
 
 /** The time for which a shutdown waits for running tries, before it aborts them. */
@@ -24,6 +24,8 @@ export class Scheduler {
   /** The runners of the tasks that are this node's to run. */
   readonly #own: readonly TaskRunner[]
   #isStarted = false
+  /** The duration of the last survey. */
+  #surveyMs = 0
   #unwatch: (() => void) | undefined
   #cancelSurvey: CancelTimer | undefined
   #surveying: Promise<TaskSurvey[]> | undefined
@@ -91,6 +93,11 @@ export class Scheduler {
     return (this.#surveying ??= this.#survey().finally(() => (this.#surveying = undefined)))
   }
 
+  /** Renews the findings for a status, unless there are so many tasks that only the regular surveys should. */
+  async refreshFindings(): Promise<void> {
+    if (SURVEY_PAUSE_FACTOR * this.#surveyMs <= SURVEY_MS) await this.survey()
+  }
+
   /** Lists the tasks that a retry makes due. A glob names only those that have failed, and a path any that waits. */
   async listRetriable(pattern: string): Promise<string[] | undefined> {
     const runners = this.#runners.filter(({ declared }) => intersect(declared.pattern, pattern))
@@ -113,30 +120,43 @@ export class Scheduler {
     return lists.flat()
   }
 
-  async #survey(): Promise<TaskSurvey[]> {
+  /** Says why the due tasks of a path or glob don't run on this node now; undefined if they do. */
+  explainWait(pattern: string): string | undefined {
+    const runner = this.#runners.find(({ declared }) => intersect(declared.pattern, pattern))
+    return explainWait(runner?.declared.task.runsOn, this.#readCircumstances())
+  }
+
+  #readCircumstances(): Circumstances {
     const { store, pause } = this.#parts
-    const surveys: TaskSurvey[] = []
-    for (const runner of this.#runners) surveys.push(await surveyTasks(this.#parts, runner))
     pause?.refreshIfStale()
-    const circumstances = {
+    return {
       node: store.nodeId,
       nowMs: Number(store.time() / NS_PER_MS),
       isPaused: pause?.cause !== undefined,
     }
+  }
+
+  async #survey(): Promise<TaskSurvey[]> {
+    const { env } = this.#parts
+    const startMs = env.monotonicMs()
+    const circumstances = this.#readCircumstances()
+    const surveys: TaskSurvey[] = []
+    for (const runner of this.#runners)
+      surveys.push(await surveyTasks(this.#parts, runner, circumstances))
+    this.#surveyMs = env.monotonicMs() - startMs
     this.findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
     return surveys
   }
 
   async #surveyRegularly(): Promise<void> {
     const { env } = this.#parts
-    const startMs = env.monotonicMs()
     try {
       await this.survey()
     } catch (error) {
       // The store may close during a survey.
       if (this.#isStarted) this.#log("scheduled tasks can't be counted", error, '**')
     }
-    const pauseMs = Math.max(SURVEY_MS, SURVEY_PAUSE_FACTOR * (env.monotonicMs() - startMs))
+    const pauseMs = Math.max(SURVEY_MS, SURVEY_PAUSE_FACTOR * this.#surveyMs)
     if (this.#isStarted)
       this.#cancelSurvey = env.setTimer(pauseMs, () => void this.#surveyRegularly())
   }

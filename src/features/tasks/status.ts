@@ -5,6 +5,9 @@ import { MAX_RETRY_MS } from './definition.ts'
 /** The time after which a task that is due, or fails, is reported. */
 const LATE_MS = 300_000
 
+/** The time for which an unbooked task is reported. It leaves no entry that an operator could delete. */
+const UNBOOKED_MS = 86_400_000
+
 /**
  * - `waiting`, `due`: not tried yet
  * - `retrying`: waits for another try
@@ -26,22 +29,41 @@ export interface TroubledTask {
   readonly error: string | undefined
 }
 
+/** A task whose effect has happened, but whose writes never will. */
+export interface UnbookedTask {
+  readonly path: string
+  readonly error: string
+  readonly atMs: number
+}
+
 /** The scheduled tasks of one glob or path, with their number in each state. */
 export interface TaskSurvey extends Readonly<Record<TaskState, number>> {
   readonly pattern: string
   readonly runsOn: string | undefined
+  /** Set if this node does not run the due tasks now. */
+  readonly whyWaiting: string | undefined
   /** The time since which an untried task is due. */
   readonly dueSince: number | undefined
   /** The soonest time of the tasks that wait. */
   readonly nextAt: number | undefined
   /** Examples of the tasks that have failed or can't run. */
   readonly troubled: readonly TroubledTask[]
+  readonly unbooked: UnbookedTask | undefined
 }
 
 export interface Circumstances {
   readonly node: string
   readonly nowMs: number
   readonly isPaused: boolean
+}
+
+/** Says why this node does not run the due tasks of a glob; undefined if it does. */
+export function explainWait(
+  runsOn: string | undefined,
+  { node, isPaused }: Omit<Circumstances, 'nowMs'>,
+): string | undefined {
+  if ((runsOn ?? node) !== node) return `only the node '${runsOn!}' runs them`
+  return isPaused ? 'the node is paused; see skerry status' : undefined
 }
 
 export const nameTasks = (count: number) => counted(count, 'scheduled task')
@@ -60,7 +82,8 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
   if (isPaused) {
     const says = `will run ${nameTasks(due + survey.retrying)} under '${pattern}' once it is resumed.`
     const advice = 'First delete those that were cancelled, or must not run again.'
-    return due + survey.retrying > 0 ? [{ ...about, urgency: 'later', says, advice }] : []
+    const command = `skerry list '${pattern}'`
+    return due + survey.retrying > 0 ? [{ ...about, urgency: 'later', says, advice, command }] : []
   }
   const problems = describeFailures(survey, nowMs)
   if (lateMs > LATE_MS) {
@@ -71,13 +94,19 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
 }
 
 function describeFailures(
-  { pattern, givenUp, invalid, troubled }: TaskSurvey,
+  { pattern, givenUp, invalid, troubled, unbooked }: TaskSurvey,
   nowMs: number,
 ): Pick<Finding, 'says' | 'advice'>[] {
   const describe = ({ path, error }: TroubledTask) =>
     `such as '${path}'. ${error === undefined ? 'The cause is in the log.' : `Its error: ${error}`}`
   const retry = `skerry task retry '${pattern}'`
   const problems: Pick<Finding, 'says' | 'advice'>[] = []
+  if (unbooked && nowMs - unbooked.atMs < UNBOOKED_MS)
+    problems.push({
+      says: `has not stored the outcome of '${unbooked.path}', which was cancelled after its effect had begun. Its error: ${unbooked.error}`,
+      advice:
+        'Check what the effect has done, such as a charge, and correct it by hand. The log names further ones. This finding ends after a day.',
+    })
   const abandoned = troubled.find(({ state }) => state === 'givenUp')
   if (abandoned)
     problems.push({

@@ -8,7 +8,13 @@ import { isDueTime, readTask } from '../../state/rules/task-entry.ts'
 import { DEFAULT_ATTEMPTS, INDEXED_FIELDS } from './definition.ts'
 import { findDueTime } from './entries.ts'
 import type { TaskRunner } from './runner.ts'
-import type { TaskState, TaskSurvey, TroubledTask } from './status.ts'
+import {
+  type Circumstances,
+  explainWait,
+  type TaskState,
+  type TaskSurvey,
+  type TroubledTask,
+} from './status.ts'
 
 const MAX_EXAMPLES = 10
 
@@ -53,7 +59,11 @@ export async function visitTasks(
 }
 
 /** Counts the tasks of a runner by their state, and finds those that need an operator. */
-export async function surveyTasks(parts: StateParts, runner: TaskRunner): Promise<TaskSurvey> {
+export async function surveyTasks(
+  parts: StateParts,
+  runner: TaskRunner,
+  circumstances: Circumstances,
+): Promise<TaskSurvey> {
   const { store } = parts
   const { pattern, task } = runner.declared
   let tally = new Tally()
@@ -73,10 +83,12 @@ export async function surveyTasks(parts: StateParts, runner: TaskRunner): Promis
   return {
     pattern,
     runsOn: task.runsOn,
+    whyWaiting: explainWait(task.runsOn, circumstances),
     ...tally.counts,
     dueSince: first && findDueTime(first),
     nextAt: tally.nextAt,
     troubled,
+    unbooked: runner.unbooked,
   }
 }
 

@@ -55,6 +55,8 @@ export interface WriteRuleOptions extends OutputOptions {
   readonly before?: Entry | undefined
   /** True for data from the history, which the schema checks but does not convert. */
   readonly isRestored?: boolean | undefined
+  /** The time before which a scheduled task must not begin. */
+  readonly notBeforeMs?: number | undefined
 }
 
 export interface RulesOptions {

@@ -9,11 +9,14 @@ import { assignFields, omitNodeFields, readTask, splitTask } from './task-entry.
 const NEEDS_TIME =
   "it needs 'dueAt': milliseconds as from Date.now(), 0 for at once, or null to hold it"
 
+const HAS_BEGUN = "it has begun, so a patch can't move it; set it, which makes a new task"
+
 interface TaskWrite {
   readonly before?: Entry | undefined
   readonly isPatch?: boolean | undefined
   /** True for an earlier version of the entry, which brings its own `tries` and key. */
   readonly isRestored?: boolean | undefined
+  readonly notBeforeMs?: number | undefined
 }
 
 /** Decides who may change scheduled tasks, and what their entries must contain. */
@@ -46,7 +49,7 @@ export class TaskRules {
    * @throws SKERRY_TASK_INVALID, and what `check` throws
    */
   admit(path: string, data: string, write: TaskWrite, check: (own: string) => string): string {
-    const { before, isPatch, isRestored } = write
+    const { before, isPatch, isRestored, notBeforeMs = 0 } = write
     const given = splitTask(data)
     const stored = splitTask(before?.data)
     const assertKept = (name: string) => {
@@ -60,10 +63,17 @@ export class TaskRules {
     // In a merge patch, `dueAt: null` removes the field.
     if (isPatch && isObject(own) && !given.has('dueAt')) own = assignFields(own, { dueAt: null })
     own = omitNodeFields(check(own))
-    if (readTask(own).dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
+    const { dueAt } = readTask(own)
+    if (dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
     const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
     const key = record.key ?? this.#createKey(path)
-    return assignFields(own, { ...(tries > 0 && { tries }), _task: { ...record, key } })
+    const isMoved = dueAt && !isRestored && (!isPatch || dueAt !== readTask(before?.data).dueAt)
+    if (!isMoved)
+      return assignFields(own, { ...(tries > 0 && { tries }), _task: { ...record, key } })
+    // The end of the try would delete the moved task, and a new key could repeat a payment.
+    if (tries > 0) throw skerryError('TASK_INVALID', path, HAS_BEGUN)
+    if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key } })
+    return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt } })
   }
 }
 

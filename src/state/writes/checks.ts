@@ -26,6 +26,9 @@ export const FROM_HISTORY = Symbol('fromHistory')
 /** Set for a write that may store the call of an action: one that runs it, or recovers it. */
 export const STORES_CALL = Symbol('storesCall')
 
+/** The time in milliseconds before which a scheduled task of this write must not begin. */
+export const NOT_BEFORE = Symbol('notBefore')
+
 /** Called in the commit with the data that a write would store and the data that it replaces. Throws to refuse it. */
 export const ON_STORE = Symbol('onStore')
 
@@ -42,6 +45,7 @@ export interface Checked {
   readonly [MADE_AT]?: bigint
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
+  readonly [NOT_BEFORE]?: number
   readonly [CHECKS_PATCH]?: boolean
   readonly [ON_STORE]?: (data: string, before: string) => void
 }

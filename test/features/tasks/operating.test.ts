@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
-import { DAY, MINUTE, openNode, provider } from './scene.ts'
+import { controlledEffect, DAY, MINUTE, openNode, provider } from './scene.ts'
 
 test('the status and the list show a task that was given up, and a retry runs only failed ones', async () => {
   const mail = provider()
@@ -29,6 +29,30 @@ test('the status and the list show a task that was given up, and a retry runs on
   expect(await node.ask('status')).toMatchObject({ code: 0 })
   expect(await node.ask('task', 'retry', 'mails/none')).toMatchObject({ code: 1 })
   expect((await node.ask('task', 'retry', 'male/*')).stderr).toContain('no scheduled tasks under')
+})
+
+test("an outcome that a cancel has kept from being stored is a finding, with its error's cause", async () => {
+  const { effect, next } = controlledEffect()
+  const run = () => Promise.reject(new Error('no booking', { cause: new Error('it is deleted') }))
+  const node = await openNode({ tasks: { 'charges/*': { effect, run } } })
+  await node.state.set('charges/1', { dueAt: 0 })
+  const charging = await next()
+  await node.state.delete('charges/1')
+  charging.resolve('paid')
+  await node.step(0)
+  expect(await node.status()).toMatch(/the outcome of 'charges\/1'.*no booking: it is deleted/)
+  await node.step(DAY)
+  expect(await node.status()).not.toContain('charges/1')
+})
+
+test.for([
+  [{ pauseActions: true }, undefined, 'the node is paused'],
+  [{}, 'office', "only the node 'office' runs them"],
+] as const)('the commands say why a due task waits (%#)', async ([options, runsOn, why]) => {
+  const node = await openNode({ ...options, tasks: { 'mails/*': { effect: () => 1, runsOn } } })
+  await node.state.set('mails/1', { dueAt: null })
+  expect((await node.ask('task', 'retry', 'mails/1')).stdout).toContain(`due, but ${why}`)
+  expect((await node.ask('task', 'list')).stdout).toContain(`mails/*: ${why}`)
 })
 
 test('five minutes of failures are a finding, without anybody asking', async () => {

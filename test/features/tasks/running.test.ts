@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type AnyTask, createServer } from '../../../src/index.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -82,6 +82,60 @@ test('a patch keeps the key of a task, and a set makes a new task', async () => 
   await node.step(0)
   expect(mail.tries.map(({ attempt }) => attempt)).toEqual([1, 2, 1])
   expect(mail.keys().size).toBe(2)
+})
+
+test('a patch moves a task only before its first try', async () => {
+  const { effect, next } = controlledEffect()
+  const node = await openNode({ tasks: { 'mails/*': { effect } } })
+  await node.state.set('mails/1', { dueAt: node.now() + DAY })
+  await node.state.patch('mails/1', { dueAt: node.now() - 1 })
+  const running = await next()
+  expect(running.dueAt).toBe(node.now() - 1)
+  await expect(node.state.patch('mails/1', { dueAt: node.now() + DAY })).rejects.toThrow('set it')
+  running.resolve(undefined)
+})
+
+test('tasks without a time begin in the order of their writes, whatever their paths', async () => {
+  const { effect, tries } = provider()
+  const order = Array.from({ length: 12 }, (_, n) => n)
+  const run = () => order.map((n) => ({ op: 'push', path: 'mails/*', data: { dueAt: 0, n } }))
+  const tasks = { 'mails/*': { effect, concurrency: 1 } }
+  const node = await openNode({ tasks, actions: { 'send/*': { run } } })
+  await node.state.push('send/*', {})
+  await node.step(0)
+  expect(tries.map(({ data }) => data['n'])).toEqual(order)
+})
+
+test('a reminder that a backlog sets and then cancels never runs, although its time has passed', async () => {
+  const { effect, tries } = provider()
+  const run = (_read: unknown, write: object) => [write]
+  const node = await openNode({ tasks: { 'mails/*': { effect } }, actions: { 'do/*': { run } } })
+  let stamp = node.server.store.time()
+  const dueAt = node.now() + HOUR
+  node.clock.stepClock(DAY)
+  for (const write of [
+    { op: 'set', path: 'mails/cancelled', data: { dueAt } },
+    { op: 'set', path: 'mails/stays', data: { dueAt } },
+    { op: 'set', path: 'mails/now', data: { dueAt: 0 } },
+    { op: 'delete', path: 'mails/cancelled' },
+  ]) {
+    const call = { kind: 'set', path: `do/${++stamp}`, data: JSON.stringify(write), stamp } as const
+    await node.state.text.deliver('c'.repeat(32), [call])
+    await node.step(0)
+  }
+  expect(tries).toMatchObject([{ path: 'mails/now' }])
+  await node.step(30_000)
+  expect(tries).toMatchObject([{ path: 'mails/now' }, { path: 'mails/stays', dueAt }])
+})
+
+test('an effect that returns writes without a run fails, and is not repeated', async () => {
+  const effect = vi.fn(() => [{ op: 'set', path: 'notes/1', data: 1 }])
+  const node = await openNode({ tasks: { 'mails/*': { effect } } })
+  await node.state.set('mails/1', { dueAt: 0 })
+  await node.step(0)
+  await node.step(1000)
+  expect((await node.ask('task', 'list')).stdout).toContain("return them from 'run'")
+  expect(effect).toHaveBeenCalledOnce()
 })
 
 test('a task is held by dueAt null, also in a patch that comes during a try', async () => {
@@ -259,4 +313,33 @@ test('a shutdown waits 10 s for its tries, and the next start repeats the aborte
   await next(4)
   expect(tries.findLast(({ path }) => path === 'm/slow')).toMatchObject({ key: slow.key })
   for (const each of tries) each.resolve(undefined)
+})
+
+test('a due task reads as many entries beside 2,000 waiting ones as beside 20', async () => {
+  const { effect, tries } = provider()
+  const node = await openNode({ tasks: { 'mails/*': { effect } } })
+  async function countReads(from: number, to: number): Promise<number> {
+    for (let first = from; first < to; first += 20)
+      await node.state.batch(
+        Array.from({ length: 20 }, (_, n) => ({
+          op: 'set',
+          path: `mails/later${first + n}`,
+          data: { dueAt: node.now() + DAY },
+        })),
+      )
+    await node.step(0)
+    const read = vi.spyOn(node.server.store, 'read')
+    const visit = vi.spyOn(node.server.store, 'visit')
+    await node.state.set('mails/due', { dueAt: 0 })
+    await node.step(0)
+    await node.ask('task', 'list')
+    expect(visit).not.toHaveBeenCalled()
+    const { length } = read.mock.calls
+    for (const spy of [read, visit]) spy.mockRestore()
+    return length
+  }
+  const few = await countReads(0, 20)
+  expect(few).toBeGreaterThan(0)
+  expect(await countReads(20, 2000)).toBe(few)
+  expect(tries).toHaveLength(2)
 })

@@ -28,7 +28,7 @@ export async function tasksFeature({ store, options }: NodeContext): Promise<Bui
     },
     routes: (app, { state }) => taskRoutes(app, state.text.parts, scheduler),
     diagnose: () => ({ findings: scheduler.findings }),
-    inquire: async () => void (await scheduler.survey()),
+    inquire: () => scheduler.refreshFindings(),
     async countDueTasks() {
       const own = (await scheduler.survey()).filter(
         ({ runsOn = store.nodeId }) => runsOn === store.nodeId,

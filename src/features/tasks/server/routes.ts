@@ -45,7 +45,7 @@ export function taskRoutes(app: FastifyInstance, parts: StateParts, scheduler: S
       const done = await Promise.all(some.map((path) => makeDue(parts, path, writerIn(request))))
       retried += done.filter(Boolean).length
     }
-    return { retried }
+    return { retried, whyWaiting: scheduler.explainWait(retry) }
   })
 }
 
