@@ -11,6 +11,7 @@ import { tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
+import { connected } from '../connected.ts'
 import { lineTo, tablet } from './tablet.ts'
 
 const released = await releasedClient('abd2df5e')
@@ -89,6 +90,35 @@ test('a pending call has a guess, and its result waits through a reload until it
   expect(sync.state.results).toHaveLength(1)
   await sync.dismiss(call.path)
   expect((await device.start()).sync.state.results).toEqual([])
+})
+
+test('a caller gets its result although the tab that has delivered the call dismisses all', async () => {
+  const answers: ((result: unknown) => void)[] = []
+  const run = async () => ({ writes: [], result: await new Promise((end) => answers.push(end)) })
+  const node = await open({ actions: { 'issue/*': { run } } })
+  const device = tablet({ token })
+  const delivering = await device.visit(node)
+  const calling = connected(node.url, { token, offline: 'app', directory: device.directory })
+  await calling.sync.caughtUp()
+  const listed: unknown[] = []
+  calling.sync.subscribe(({ results = [] }) => listed.push(...results))
+  delivering.sync.subscribe(({ results = [] }) => {
+    for (const { path } of results) void delivering.sync.dismiss(path, 'results')
+  })
+
+  // Each call is queued while the one before runs, so the first tab keeps the lock of the outbox.
+  const calls = [delivering.push('issue/*', {})]
+  for (const [at, tab] of [calling, delivering].entries()) {
+    await expect.poll(() => answers).toHaveLength(at + 1)
+    calls.push(tab.push('issue/*', {}))
+    await expect.poll(() => delivering.sync.state.pending).toBe(2)
+    answers[at]!(at)
+  }
+  expect(await calls[1]).toMatchObject({ outcome: 'written', result: 1 })
+  await expect.poll(() => answers).toHaveLength(3)
+  answers[2]!(2)
+  await Promise.all(calls)
+  expect(listed).toEqual([])
 })
 
 test('a device whose answer was lost gets the result of the first run', async () => {

@@ -73,6 +73,13 @@ interface Contents {
   readonly unmoved: number
 }
 
+interface Queued {
+  readonly paths: string[]
+  readonly outcome: WriteOutcome
+  /** The result of a call, as JSON text. */
+  readonly returned?: string | undefined
+}
+
 /**
  * A queue of a client's writes that no node has stored yet. The writes are delivered in order. Each keeps the hybrid
  * clock timestamp of its creation, so a late delivery does not overwrite newer writes.
@@ -93,6 +100,8 @@ export class Outbox {
   /** True once a write has stored that id. Later ones take the stored id, so that tabs share one. */
   #hasStoredStartId = false
   #broadcast: Broadcast | undefined
+  /** The paths of the writes whose callers wait in this tab, each with the result that another tab has announced. */
+  readonly #awaited = new Map<string, string | undefined>()
   /** The stored offset of the node's clock from the device's, in nanoseconds. */
   #offset = 0n
   #contents: Contents = { writes: [], refused: [], overruled: [], conflicts: [], unmoved: 0 }
@@ -121,6 +130,7 @@ export class Outbox {
       onSettled: (settlement, hasConflicts) => this.#onSettled(settlement, hasConflicts),
       onRead: (writes) => this.#onRead(writes),
       tellTabs: () => this.tellTabs(),
+      tellResults: (rows) => this.#broadcast?.postMessage(rows),
       hasUnmoved: () => this.unmoved.length > 0,
       move: async () => {
         await host.moveReserved?.()
@@ -138,6 +148,9 @@ export class Outbox {
     this.#broadcast = openChannel(this.#host.platform, this.#host.name)
     this.#broadcast?.addEventListener('message', ({ data }) => {
       if (data === 'erased') this.#store.storage.mayBeErased = true
+      if (Array.isArray(data))
+        for (const { path, conflict } of data as ConflictRow[])
+          if (this.#awaited.has(path)) this.#awaited.set(path, conflict)
       this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.followOtherTab())
     })
     await this.refresh()
@@ -195,11 +208,21 @@ export class Outbox {
     queued?: () => void,
     read: readonly (bigint | undefined)[] = [],
     base: readonly (string | null)[] = [],
-  ): Promise<{ paths: string[]; outcome: WriteOutcome; returned?: string | undefined }> {
+  ): Promise<Queued> {
     assertDrafts(drafts)
     if (this.writes.length + this.refused.length >= MAX_PENDING)
       throw deviceError('CLIENT_OUTBOX_FULL', MAX_PENDING)
     const write = await this.#outcomes.whileStoring(this.#append(drafts, read, base))
+    const path = unmarked(write.path) ?? write.path
+    this.#awaited.set(path, undefined)
+    try {
+      return await this.#awaitOutcome(write, path, queued)
+    } finally {
+      this.#awaited.delete(path)
+    }
+  }
+
+  async #awaitOutcome(write: PendingWrite, path: string, queued?: () => void): Promise<Queued> {
     let outcome = this.#outcomes.takeEarly(write.stamp)
     if (outcome === undefined) {
       const decided = this.#sender.isReady ? this.#outcomes.wait(write.stamp) : 'pending'
@@ -210,20 +233,21 @@ export class Outbox {
       queued?.()
       outcome = await decided
     }
-    const paths = partsOf(write).map(({ path }) => path)
+    const paths = partsOf(write).map((part) => part.path)
     if (outcome instanceof ClientError) outcome = await this.#failCall(write, outcome)
     if (typeof outcome === 'object') return { paths, outcome: 'written', ...outcome }
-    if (outcome === 'pending' || !isCall(write)) return { paths, outcome }
-    return { paths, outcome, returned: await this.#takeResult(write) }
+    // A plain `push` or `set` may be a call too, which only its result shows.
+    const mayHaveResult = isCall(write) || this.#awaited.get(path) !== undefined
+    if (outcome === 'pending' || !mayHaveResult) return { paths, outcome }
+    return { paths, outcome, returned: await this.#takeResult(path) }
   }
 
-  /** Takes a call's result from the storage, where it is if another tab has delivered the call. */
-  async #takeResult(call: PendingWrite): Promise<string | undefined> {
-    const isOwn = ({ path, isResult }: ConflictRow) =>
-      isResult === true && path === unmarked(call.path)
+  /** Takes the result of a call that another tab has delivered. Its app may have dismissed the stored copy already. */
+  async #takeResult(callPath: string): Promise<string | undefined> {
+    const isOwn = ({ path, isResult }: ConflictRow) => isResult === true && path === callPath
     const row = (await this.#store.conflicts.all()).find(isOwn)
     if (row) await this.removeConflicts(isOwn).catch((error: unknown) => this.#report(error))
-    return row?.conflict
+    return row?.conflict ?? this.#awaited.get(callPath)
   }
 
   /** Handles a new connection: corrects the client's clock by the server's, and starts sending queued writes. */
@@ -542,7 +566,7 @@ export class Outbox {
         .filter(({ isResult }) => !isResult)
         .map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
       results: conflicts
-        .filter(({ isResult }) => isResult)
+        .filter(({ isResult, path }) => isResult && !this.#awaited.has(path))
         .map(({ path, conflict }) => ({ path, result: JSON.parse(conflict) as unknown })),
     }
     this.#host.status.change({ pending: this.pending, ...lists, ...reports, ready: true })
