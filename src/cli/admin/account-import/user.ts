@@ -9,8 +9,8 @@ import type { UserRecord } from './records.ts'
 const TRUE = /^(true|t|yes|1)$/i
 const FALSE = /^(false|f|no|0)$/i
 
-/** Matches the start of a time, also as a spreadsheet or MongoDB writes it, but not MySQL's `0000-00-00`. */
-const TIME = /^(?!0000-)(\d{1,4}[-/.]\d\d?[-/.]\d|\d{10,13}$|\{\s*"\$date")/
+/** Matches the start of a time, also as a spreadsheet or MongoDB writes it, but not the zero times of MySQL, Go and Unix. */
+const TIME = /^(?!000[01]-|1970-01-01)(\d{1,4}[-/.]\d\d?[-/.]\d|\d{10,13}$|\{\s*"\$date")/
 
 /** Says why one record can't be imported. */
 export class RecordFault extends Error {}

@@ -111,6 +111,25 @@ test('a verified user gets no password from an unverified row', async () => {
   expect(await new Visitor(app, 'ada').tryPassword(OLD)).toBe(401)
 })
 
+test("a newer export without a hash does not verify a stranger's password", async () => {
+  const app = await startApp()
+  await importUsers(app, [userNamed('ada', UNVERIFIED)])
+  // The owner has since signed in over there by OAuth, which has dropped that password.
+  await importUsers(app, [userNamed('ada', { passwordHash: undefined })])
+  expect(await new Visitor(app, 'ada').tryPassword(OLD)).toBe(403)
+})
+
+test.for(['0001-01-01T00:00:00Z', '1970-01-01 00:00:00'])(
+  'the zero time %s neither verifies nor drops a user',
+  async (zero) => {
+    const app = await startApp()
+    const users = [userNamed('a', { emailVerified: zero }), userNamed('b', { deleted_at: zero })]
+    const { stderr } = await importUsers(app, users)
+    expect(stderr).toContain("line 1: its 'emailVerified' is neither")
+    expect(stderr).toContain("line 2: its 'deleted_at' is neither")
+  },
+)
+
 test('each bad line is named and changes nothing, and the others are imported', async () => {
   const app = await startApp()
   const ada = await signUp(app, 'ada')

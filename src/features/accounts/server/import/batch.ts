@@ -103,10 +103,12 @@ export class Batch {
       return false
     // Anybody may have chosen the password of an unverified address, whose owner has since proved it here.
     if (user['emailVerified'] && !emailVerified) return false
+    const [credential] = credentials
+    // The owner may have proved the address over there, and so dropped the password that is stored here.
+    if (credential && passwordHash === undefined) return false
     const isNewlyVerified = emailVerified && !user['emailVerified']
     if (isNewlyVerified) await this.#update('user', id, { emailVerified })
     if (passwordHash === undefined) return isNewlyVerified
-    const [credential] = credentials
     if (credential === undefined) {
       // A password that has been dropped stays so.
       if (!hadPassword) await this.#createCredential(id, passwordHash)
