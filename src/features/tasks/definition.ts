@@ -65,6 +65,8 @@ export interface DeclaredTask {
   readonly task: AnyTask
   /** Set for a recurring task. */
   readonly schedule?: Schedule | undefined
+  /** True if the node's links share its entries, so that those of another node would arrive. */
+  readonly isShared?: boolean
 }
 
 export const DEFAULT_ATTEMPTS = 20

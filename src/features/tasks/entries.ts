@@ -95,10 +95,11 @@ export class TaskEntries {
       const dueAt = record.dueAt ?? Math.min(findDueTime(stored), now)
       const attempt = tries + 1
       recorded = { key, attempt, dueAt, now }
+      const retryAt = this.#findRetryTime(attempt)
       return assignFields(stored.data!, {
-        dueAt: this.#findRetryTime(attempt),
+        dueAt: retryAt,
         tries: attempt,
-        _task: { ...record, key, dueAt },
+        _task: { ...record, key, dueAt, ...(retryAt === null && { lastTry: attempt }) },
       })
     })
     return entry && { ...recorded!, entry }
@@ -135,9 +136,10 @@ export class TaskEntries {
     const { pattern: path } = this.#declared
     const decide: Decide = (stored) => {
       const now = this.nowMs
-      const { dueAt, record } = readTask(stored?.data)
-      const isSameSchedule = (record.cron ?? schedule.text) === schedule.text
-      const latest = isSameSchedule ? schedule.findNext(schedule.findNext(now)) : now
+      const { dueAt, tries, record } = readTask(stored?.data)
+      // Once a run has begun, `dueAt` is the time of its next try.
+      const isOutdated = tries === 0 && (record.cron ?? schedule.text) !== schedule.text
+      const latest = isOutdated ? now : schedule.findNext(schedule.findNext(now))
       const isKept = dueAt === null || (dueAt !== undefined && dueAt <= latest)
       return isKept ? undefined : printNextRun(schedule, now)
     }

@@ -5,7 +5,13 @@ import type { StateParts } from '../../state/parts.ts'
 import type { Commit } from '../../store/entry-store.ts'
 import type { DeclaredTask } from './definition.ts'
 import { type TaskLog, TaskRunner } from './runner.ts'
-import { type Circumstances, diagnoseTasks, explainWait, type TaskSurvey } from './status.ts'
+import {
+  type Circumstances,
+  diagnoseMissing,
+  diagnoseTasks,
+  explainWait,
+  type TaskSurvey,
+} from './status.ts'
 import { surveyTasks, visitTasks } from './survey.ts'
 
 /** The time for which a shutdown waits for running tries, before it aborts them. */
@@ -23,6 +29,8 @@ export class Scheduler {
   readonly #runners: readonly TaskRunner[]
   /** The runners of the tasks that are this node's to run. */
   readonly #own: readonly TaskRunner[]
+  /** For each recurring task without an entry, the monotonic time at which a survey has first missed it. */
+  readonly #missedMs = new Map<string, number>()
   #isStarted = false
   /** The duration of the last survey. */
   #surveyMs = 0
@@ -144,8 +152,24 @@ export class Scheduler {
     for (const runner of this.#runners)
       surveys.push(await surveyTasks(this.#parts, runner, circumstances))
     this.#surveyMs = env.monotonicMs() - startMs
-    this.findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
+    const findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
+    for (const { declared } of this.#runners) {
+      const missingMs = await this.#measureAbsence(declared)
+      findings.push(...diagnoseMissing(declared, missingMs, circumstances))
+    }
+    this.findings = findings
     return surveys
+  }
+
+  /** Resolves to the time for which a recurring task has lacked its entry, which only the server that runs it sets. */
+  async #measureAbsence({ pattern, task, schedule, isShared }: DeclaredTask): Promise<number> {
+    const { store, env } = this.#parts
+    const isExpected = schedule && (isShared || (task.runsOn ?? store.nodeId) === store.nodeId)
+    const isMissing = isExpected && (await store.read(pattern)) === undefined
+    const nowMs = env.monotonicMs()
+    if (!isMissing) this.#missedMs.delete(pattern)
+    else if (!this.#missedMs.has(pattern)) this.#missedMs.set(pattern, nowMs)
+    return nowMs - (this.#missedMs.get(pattern) ?? nowMs)
   }
 
   async #surveyRegularly(): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Finding } from '../../core/fleet/findings.ts'
 import { counted, spanOf } from '../../core/fleet/format.ts'
-import { MAX_RETRY_MS } from './definition.ts'
+import { type DeclaredTask, MAX_RETRY_MS } from './definition.ts'
 
 /** The time after which a task that is due, or fails, is reported. */
 const LATE_MS = 300_000
@@ -66,6 +66,12 @@ export function explainWait(
   return isPaused ? 'the node is paused; see skerry status' : undefined
 }
 
+const NOT_BEGUN =
+  'Look for errors in the log. On PostgreSQL, check that all servers have this option.'
+
+const adviseOnNode = (runsOn: string) =>
+  `Only the node '${runsOn}' runs them. Check that it has this id and this option, and that a link shares the glob with it.`
+
 export const nameTasks = (count: number) => counted(count, 'scheduled task')
 
 export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances): Finding[] {
@@ -76,7 +82,7 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
   const overdue = `has ${nameTasks(due)} due under '${pattern}', since ${spanOf(Math.max(lateMs, 0))}.`
   // The node that runs the tasks reports their failures, but nothing if it does not exist.
   if ((runsOn ?? node) !== node) {
-    const advice = `Only the node '${runsOn!}' runs them. Check that it has this id and this option, and that a link shares the glob with it.`
+    const advice = adviseOnNode(runsOn!)
     return lateMs > LATE_MS ? [{ ...about, urgency: 'later', says: overdue, advice }] : []
   }
   if (isPaused) {
@@ -87,10 +93,24 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
   }
   const problems = describeFailures(survey, nowMs)
   if (lateMs > LATE_MS) {
-    const advice = "Look for errors in the log. If they are only slow, raise 'concurrency'."
+    const advice = `${NOT_BEGUN} If they are only slow, raise 'concurrency'.`
     problems.push({ says: overdue, advice })
   }
   return problems.map((problem) => ({ ...about, urgency: 'now', ...problem }))
+}
+
+/** Reports a recurring task that no server has set. It is never due, so nothing else would show that it does not run. */
+export function diagnoseMissing(
+  { pattern, task }: DeclaredTask,
+  missingMs: number,
+  { node, isPaused }: Circumstances,
+): Finding[] {
+  if (missingMs <= LATE_MS || isPaused) return []
+  const { runsOn = node } = task
+  const says = `has no entry of the scheduled task '${pattern}', so no server seems to run it.`
+  const about = { kind: 'tasks', node, paths: [pattern], says } as const
+  if (runsOn === node) return [{ ...about, urgency: 'now', advice: NOT_BEGUN }]
+  return [{ ...about, urgency: 'later', advice: adviseOnNode(runsOn) }]
 }
 
 function describeFailures(

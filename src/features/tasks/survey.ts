@@ -2,6 +2,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { isGlob } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { type Fields, PATH } from '../../core/query/key.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
 import type { StateParts } from '../../state/parts.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { isDueTime, readTask } from '../../state/rules/task-entry.ts'
@@ -27,7 +28,7 @@ export interface TaskRow {
 
 /** Visits each task of a runner with its state. If the index gives up, `restart` is called, and all come again. */
 export async function visitTasks(
-  { store, search }: StateParts,
+  { store, search, env }: StateParts,
   runner: TaskRunner,
   visitor: (row: TaskRow) => void,
   restart: () => void,
@@ -41,21 +42,33 @@ export async function visitTasks(
     if (tries > 0) return 'retrying'
     return dueAt <= nowMs ? 'due' : 'waiting'
   }
+  /** Tasks that have stopped before their last try. Only the entry tells if `attempts` has been raised since. */
+  let stopped: TaskRow[] = []
   const visit = (fields: Fields): void => {
     const path = fields(PATH) as string
     const dueAt = fields('dueAt', INDEXED_FIELDS)
     const stored = fields('tries')
     const tries = typeof stored === 'number' ? stored : 0
     const state = classify(path, dueAt, tries)
-    visitor({ path, state, dueAt: isDueTime(dueAt) ? dueAt : undefined, tries })
+    const row = { path, state, dueAt: isDueTime(dueAt) ? dueAt : undefined, tries }
+    if (state === 'held' && tries > 0) stopped.push(row)
+    else visitor(row)
+  }
+  const restartAll = (): void => {
+    stopped = []
+    restart()
   }
   await store.catchUp?.()
-  if (isGlob(pattern)) {
-    await search.each(pattern, queryOf({}), { members: INDEXED_FIELDS, restart }, visit)
-    return
+  if (isGlob(pattern))
+    await search.each(pattern, queryOf({}), { members: INDEXED_FIELDS, restart: restartAll }, visit)
+  else {
+    const entry = await store.read(pattern)
+    if (entry) visit(fieldsOf(entry))
   }
-  const entry = await store.read(pattern)
-  if (entry) visit(fieldsOf(entry))
+  await new TimeSlice(env).each(stopped, async (row) => {
+    const { record } = readTask((await store.read(row.path))?.data)
+    visitor(record.lastTry === row.tries ? { ...row, state: 'givenUp' } : row)
+  })
 }
 
 /** Counts the tasks of a runner by their state, and finds those that need an operator. */

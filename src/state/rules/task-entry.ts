@@ -18,6 +18,8 @@ export interface TaskRecord {
   readonly key?: string
   /** The time for which the task was set. `dueAt` has moved on to the next try. */
   readonly dueAt?: number
+  /** The try after which the node gives the task up, whatever its `attempts` are later. */
+  readonly lastTry?: number
   /** The schedule by which the node has set the task. */
   readonly cron?: string
 }

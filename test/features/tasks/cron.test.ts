@@ -97,3 +97,29 @@ test('a new schedule replaces the time of the old one', async () => {
   await node.step(6 * HOUR)
   expect(await node.runs()).toEqual(['01-01T05:00'])
 })
+
+test('a new schedule lets a missed run of the old one finish', async () => {
+  const data = scratchDir()
+  const before = await openWith({}, data)
+  await before.server.close()
+  before.clock.stepClock(3 * HOUR)
+  const report = provider()
+  report.isDown = true
+  const node = await openWith({ cron: '0 1 * * *', effect: report.effect }, data, before.clock)
+  report.isDown = false
+  await node.step(MINUTE)
+  await node.step(DAY)
+  expect(await node.runs()).toEqual(['01-01T02:00', '01-02T01:00'])
+})
+
+test.for([
+  ['is a finding', ['**'], true],
+  ['is no finding where its path is not shared', ['orders/*'], false],
+] as const)('a recurring task that no node has set %s', async ([, keys, isReported]) => {
+  const tasks = { 'jobs/nightly': { cron: '0 2 * * *', timeZone: 'UTC', run: note, runsOn: 'hq' } }
+  const node = await openNode({ id: 'office', keys, tasks })
+  expect(await node.status()).not.toContain('jobs/nightly')
+  node.clock.advance(6 * MINUTE)
+  const words = "has no entry of the scheduled task 'jobs/nightly'"
+  expect((await node.status()).includes(words)).toBe(isReported)
+})

@@ -44,6 +44,29 @@ test('only actions and administrators change tasks, whatever else a user may wri
   await Promise.all([ada.close(), boss.close()])
 })
 
+test("a user changes no task by its history, by the pivot protocol or by the operator's route", async () => {
+  const tokenFile = await tokenFileOf({ ada: [{ verbs: ['read', 'write', 'delete'] }] })
+  const tasks = { 'mails/*': { effect } }
+  const node = await runningNode({ tokenFile, tasks, history: { '**': 5 }, keys: ['mails/*'] })
+  const { version } = await node.state.set('mails/1', { ...HELD, to: 'ada' })
+  const stored = await node.state.set('mails/1', { ...HELD, to: 'bob' })
+  const later = `${Date.now() + 1000}000000`
+  const pushed = `{"created":${later},"updated":0,"index":"2","path":"mails/2","data":{"dueAt":0}}`
+  const headers = { authorization: `Bearer ${tokenOf('ada')}`, 'content-type': 'application/json' }
+  for (const [method, route, body, code] of [
+    ['POST', '_skerry/history/mails/1', JSON.stringify({ restore: version }), FORBIDDEN.code],
+    ['POST', '_pivot/pivot/mails/2', pushed, FORBIDDEN.code],
+    ['DELETE', `_pivot/pivot/mails/1/${later}`, null, FORBIDDEN.code],
+    ['DELETE', `_pivot/pivot/mails/*/${later}`, null, FORBIDDEN.code],
+    ['POST', '_skerry/tasks', '{"retry":"mails/1"}', 'SKERRY_FORBIDDEN'],
+    ['GET', '_skerry/tasks', null, 'SKERRY_FORBIDDEN'],
+  ] as const) {
+    const response = await fetch(`${node.url}/${route}`, { method, headers, body })
+    expect(await response.json(), route).toMatchObject({ code })
+  }
+  expect(await node.state.list('mails/*')).toMatchObject([{ version: stored.version }])
+})
+
 test('a visitor of a static node sets no task, and a task uses closed paths', async () => {
   const run = () => [{ op: 'set', path: 'closed/1', data: 1 }]
   const node = await runningNode({ static: true, open: ['mails/*'], tasks: { 'mails/*': { run } } })

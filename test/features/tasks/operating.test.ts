@@ -55,6 +55,26 @@ test.for([
   expect((await node.ask('task', 'list')).stdout).toContain(`mails/*: ${why}`)
 })
 
+test('a task stays given up, and another held, after the app has raised its attempts', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const onDisk = { memory: false, data: scratchDir() }
+  const allowing = (attempts: number) => ({ 'mails/*': { effect: mail.effect, attempts } })
+  const before = await openNode({ ...onDisk, tasks: allowing(2) })
+  for (const id of ['failing', 'held']) await before.state.set(`mails/${id}`, { dueAt: 0 })
+  await before.step(0)
+  await before.state.patch('mails/held', { dueAt: null })
+  await before.step(1000)
+  await before.server.close()
+
+  const node = await openNode({ ...onDisk, tasks: allowing(20) }, before.clock)
+  expect(await node.status()).toContain("has given up 1 scheduled task, such as 'mails/failing'")
+  mail.isDown = false
+  await node.ask('task', 'retry', 'mails/*')
+  await node.step(0)
+  expect(await node.state.keys()).toEqual(['mails/held'])
+})
+
 test('five minutes of failures are a finding, without anybody asking', async () => {
   const mail = provider()
   mail.isDown = true

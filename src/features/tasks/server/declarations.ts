@@ -5,10 +5,13 @@ import type { Rules } from '../../../state/rules/rules.ts'
 import type { AnyTask, DeclaredTask, Schedule } from '../definition.ts'
 
 /** @throws SKERRY_OPTION_INVALID */
-export async function declareTasks({ tasks }: ResolvedOptions): Promise<DeclaredTask[]> {
+export async function declareTasks({ tasks, allKeys }: ResolvedOptions): Promise<DeclaredTask[]> {
   const declared: DeclaredTask[] = []
-  for (const [pattern, task] of Object.entries(tasks))
-    declared.push({ pattern, task, schedule: await createSchedule(`tasks['${pattern}']`, task) })
+  for (const [pattern, task] of Object.entries(tasks)) {
+    const schedule = await createSchedule(`tasks['${pattern}']`, task)
+    const isShared = allKeys.some(({ path }) => intersect(path, pattern) !== undefined)
+    declared.push({ pattern, task, schedule, isShared })
+  }
   return declared
 }
 
