@@ -6,7 +6,7 @@ import { isWrite } from '../../core/mistakes/returned.ts'
 import type { Reads } from '../../core/reads.ts'
 import { serial } from '../../core/serial.ts'
 import type { StateParts } from '../../state/parts.ts'
-import { omitNodeFields, readTask } from '../../state/rules/task-entry.ts'
+import { MIN_DUE_MS, omitNodeFields, readTask } from '../../state/rules/task-entry.ts'
 import { FunctionTimeout } from '../../state/transactions/transactions.ts'
 import {
   type DeclaredTask,
@@ -116,6 +116,8 @@ export class TaskRunner {
     const { task, schedule } = this.declared
     const concurrency = task.concurrency ?? DEFAULT_CONCURRENCY
     if (this.running.size >= concurrency) return Infinity
+    // A time that is computed from such a clock is no valid `dueAt`.
+    if (this.#entries.nowMs < MIN_DUE_MS) throw new Error("the node's clock is not set")
     if (schedule) await this.#entries.keepScheduled(schedule)
     const soonest = (await this.#entries.listSoonest(concurrency + 1))
       .filter(({ path }) => !this.running.has(path))

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { AnyTask } from '../../../src/index.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { controlledEffect, DAY, HOUR, MINUTE, openNode, provider } from './scene.ts'
 
@@ -122,4 +123,17 @@ test.for([
   node.clock.advance(6 * MINUTE)
   const words = "has no entry of the scheduled task 'jobs/nightly'"
   expect((await node.status()).includes(words)).toBe(isReported)
+})
+
+test('a clock that starts in 1970 begins nothing until it is set', async () => {
+  const clock = new VirtualEnv()
+  const nowMs = Date.parse('2026-01-01')
+  clock.stepClock(MINUTE - nowMs)
+  const tasks = { 'jobs/nightly': { cron: '0 2 * * *', timeZone: 'UTC', run: note } }
+  const node = await openNode({ tasks }, clock)
+  await expect(node.step(0)).rejects.toThrow("the node's clock is not set")
+  expect(await node.state.keys()).toEqual([])
+  await node.step(nowMs)
+  await node.step(2 * HOUR)
+  expect(await node.state.list('runs/*')).toMatchObject([{ data: '01-01T02:00' }])
 })
