@@ -54,3 +54,29 @@ test.each([30, 1200])(
     expect(renewed.map(({ index }) => index)).toEqual(['new', '3'])
   },
 )
+
+test.each([200, 2000])(
+  'an edit that keeps its place among %i entries reads few paths',
+  (length) => {
+    const table = new EntryTable(() => 0)
+    const answers = new Answers(table, new Overlay(table))
+    const read = new Set<string>()
+    const set = (path: string, data: string) => {
+      const version = { path, created: 1n, updated: 0n, data, node: 'n', atMs: 0 }
+      const get = () => {
+        read.add(path)
+        return path
+      }
+      table.set(path, Object.defineProperty(version, 'path', { get }))
+    }
+    for (let n = 0; n < length; n++) set(`a/${n}`, '0')
+    const selector = new Selector('a/*', table)
+    table.cover(selector)
+    const before = answers.find(selector)
+    set('a/7', '1')
+    read.clear()
+    const { versions } = answers.update(selector, before, new Set(['a/7']))
+    expect(read.size).toBeLessThan(20)
+    expect(versions).toEqual(answers.find(selector).versions)
+  },
+)

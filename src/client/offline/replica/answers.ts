@@ -48,10 +48,14 @@ export class Answers {
     if (!isGlob(selector.target)) return this.find(selector)
     return this.#answer(selector, (accepts, last) => {
       if (last !== before.last) return this.#search(selector, accepts)
-      const versions = selector.merge(
-        before.versions.filter(({ path }) => !paths.has(path)),
-        changed.flatMap((path) => this.#overlay.get(path) ?? []).filter(accepts),
-      )
+      const added = changed.flatMap((path) => this.#overlay.get(path) ?? []).filter(accepts)
+      const edited = changed.length === 1 ? added[0] : undefined
+      const versions =
+        (edited && selector.replace(before.versions, edited)) ??
+        selector.merge(
+          before.versions.filter(({ path }) => !paths.has(path)),
+          added,
+        )
       // A full list left out the entries after its old end. They matter if fewer than `limit` now sort up to that end.
       const end = selector.query.limit - 1
       const mayMoveUp =

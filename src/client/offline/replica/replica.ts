@@ -1,6 +1,6 @@
 import { sharedValue } from '../../../core/copy.ts'
 import { elementsIn, fieldsIn } from '../../../core/json.ts'
-import { mapWithPlaces } from '../../../core/list-places.ts'
+import { mapChanged } from '../../../core/list-places.ts'
 import { EVERYTHING, intersect, isGlob } from '../../../core/path.ts'
 import { isCovered } from '../../../core/patterns.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
@@ -730,8 +730,9 @@ export class Replica {
     const live = isKept ? kept.every(({ isLive }) => isLive) : shared.live || view.isFresh === true
     view.isFresh = false
     // Wait for the node's list rather than show a part of it first.
-    const isWorthShowing = versions.some(({ pending }) => pending || this.#host.isUnreachable())
-    if (answer !== before && (complete || isWorthShowing || shared.value !== undefined)) {
+    const isWorthShowing = () =>
+      versions.some(({ pending }) => pending || this.#host.isUnreachable())
+    if (answer !== before && (complete || shared.value !== undefined || isWorthShowing())) {
       const entries = entriesOf(versions, view.shown, shared.value)
       view.shown = { versions, entries }
       shared.show(isGlob(selector.target) ? entries : (entries[0] ?? null), complete, live)
@@ -746,9 +747,7 @@ export class Replica {
 
 /** Parses only the versions that are new. Entries that equal those of `value` keep their identity. */
 function entriesOf(versions: readonly Version[], shown: View['shown'], value: Value | undefined) {
-  const entries = mapWithPlaces(versions, shown?.versions ?? [], (version, at) =>
-    shown?.versions[at] === version ? shown.entries[at]! : entryOf(version),
-  )
+  const entries = mapChanged(versions, shown?.versions ?? [], shown?.entries ?? [], entryOf)
   return sharedValue(value, entries) as readonly Entry[]
 }
 

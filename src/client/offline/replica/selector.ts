@@ -83,25 +83,34 @@ export class Selector {
 
   /** Like {@link first} for both lists together, but reads few entries of the one that is sorted already. */
   merge(sorted: readonly Version[], added: readonly Version[]): Version[] {
-    const { compare, limit } = this.query
+    const { limit } = this.query
     const isSortCheaper = added.length * Math.log2(sorted.length + 2) > sorted.length
     if (isSortCheaper) return this.first(sorted.concat(added))
     const merged = [...sorted]
-    for (const version of added) {
-      const cursor = this.#cursorOf(version)
-      const place = firstWhere(
-        merged.length,
-        (at) => compare(this.#cursorOf(merged[at]!), cursor) > 0,
-      )
-      merged.splice(place, 0, version)
-    }
+    for (const version of added) merged.splice(this.#findPlace(merged, version), 0, version)
     merged.splice(limit)
     return merged
+  }
+
+  /** Replaces an entry of a sorted list by its new version, without a pass over the list. Undefined if it moves. */
+  replace(sorted: readonly Version[], version: Version): Version[] | undefined {
+    const at = this.#findPlace(sorted, version) - 1
+    if (sorted[at]?.path !== version.path) return undefined
+    const replaced = [...sorted]
+    replaced[at] = version
+    return replaced
   }
 
   /** True if rounded numbers may have put a version that a node has listed out of its place. */
   mayMisplace(version: Version): boolean {
     return !this.accepts(version) || hasLongKey(this.#cursorOf(version))
+  }
+
+  /** Finds the index of the first entry that sorts after the version. */
+  #findPlace(sorted: readonly Version[], version: Version): number {
+    const { compare } = this.query
+    const cursor = this.#cursorOf(version)
+    return firstWhere(sorted.length, (at) => compare(this.#cursorOf(sorted[at]!), cursor) > 0)
   }
 
   #cursorOf(version: Version) {
