@@ -28,7 +28,7 @@ test.each(['answered', 'unanswered'])(
     expect(await (await connect()).write(sale(4))).toMatchObject({ outcome: 'written' })
     expect(await node.state.keys('sales/*')).toEqual(['sales/1', 'sales/3', 'sales/4'])
     expect(await dataAt('stock')).toEqual({ sold: 4 })
-    expect(status.state).toMatchObject({ pending: 0, refused: [], overruled: [] })
+    await expect.poll(() => status.state).toMatchObject({ pending: 0, refused: [], overruled: [] })
   },
 )
 
