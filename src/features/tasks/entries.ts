@@ -23,8 +23,12 @@ import {
   type Schedule,
 } from './definition.ts'
 
-/** A try patches only these fields. A whole write would undo a cancel that is on its way from another node. */
-const PATCHED_FIELDS = '{"dueAt":0,"tries":0,"_task":0}'
+/**
+ * A try patches only these fields, and the key if there is none. A whole write would undo a cancel that is on its way
+ * from another node, and give this key to a task that replaces the entry there.
+ */
+const PATCHED_FIELDS = '{"dueAt":0,"tries":0,"_task":{"dueAt":0}}'
+const PATCHED_WITH_KEY = '{"dueAt":0,"tries":0,"_task":{"dueAt":0,"key":0}}'
 
 /** The number of tasks with `dueAt: 0` that are put in order at a time. */
 const MAX_QUEUED = 10_000
@@ -186,7 +190,10 @@ export class TaskEntries {
 
   /** Resolves to the entry if it has changed. */
   async #patch(path: string, decide: Decide): Promise<Entry | undefined> {
-    const edit = new PatchEdit({ data: PATCHED_FIELDS }, false).of
+    const edit = (stored: Entry) => {
+      const data = readTask(stored.data).record.key ? PATCHED_FIELDS : PATCHED_WITH_KEY
+      return new PatchEdit({ data }, false).of(stored)
+    }
     // The data is not the node's own, so the write must attach none of its files.
     const [written] = await this.#parts.store.write([{ path, decide, edit, relayed: true }])
     return written!.changed ? written!.entry : undefined
