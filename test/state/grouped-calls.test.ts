@@ -3,6 +3,7 @@ import type { ActionCall } from '../../src/core/action.ts'
 import { SkerryError } from '../../src/core/errors.ts'
 import type { Reads } from '../../src/core/reads.ts'
 import type { ServerOptions } from '../../src/index.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { type ClientWrite, readDelivery } from '../../src/state/writes/client-write.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -24,7 +25,9 @@ async function open(options: ServerOptions = {}) {
     ]
     return { writes, result: number || seat }
   })
-  const node = await runningNode({ actions: { 'book/*': { run } }, ...options })
+  // A time slice that runs out would end a commit.
+  const env = { ...machineEnv, monotonicMs: () => 0 }
+  const node = await runningNode({ actions: { 'book/*': { run } }, ...options }, env)
   await node.state.set('stock/tickets', { left: 1000 })
   let stamp = node.store.time()
   const queue = (booking: Booking, stops = true) => {
@@ -49,8 +52,7 @@ test.for([10, 100])('%i calls share commits, each with its own number and result
   const calls = Array.from({ length: n }, (_, seat) => queue({ seat: `s${seat}` }))
   const { commits, results } = await deliver(calls)
   expect(results).toEqual(calls.map(() => 'written'))
-  // A time slice that runs out ends a commit.
-  expect(commits).toBeLessThan(n / 2)
+  expect(commits).toBe(1)
   expect(run).toHaveBeenCalledTimes(n)
   const returned = calls.map((_, seat) => `"s${seat}"`)
   expect(calls.map((call) => call.returned)).toEqual(returned)
@@ -115,3 +117,23 @@ test('a call that has to run again stays ahead of the later ones, whose refusals
   expect(calls.map(({ decided }) => decided!.trail[0]!.number)).toEqual([1, 2, 3])
   expect(await listSeats()).toEqual(['b', 'c'])
 })
+
+test.for(['delete', 'patch'])(
+  'a call takes a unique value that a %s before it frees',
+  async (op) => {
+    const { node, run, queue, deliver, listSeats } = await open({
+      unique: { 'seats/*': ['guest'] },
+    })
+    await node.state.set('seats/a', { guest: 'ada' })
+    const freed = { op, path: 'seats/a', ...(op === 'patch' && { data: { guest: 'bob' } }) }
+    run.mockImplementation(
+      (_, { seat }) =>
+        [
+          seat === 'a' ? freed : { op: 'set', path: `seats/${seat}`, data: { guest: 'ada' } },
+        ] as never,
+    )
+    const { results } = await deliver(['a', 'b', 'c'].map((seat) => queue({ seat })))
+    expect(results).toEqual(['written', 'written', 'SKERRY_ACTION_REFUSED'])
+    expect(await listSeats()).toEqual(op === 'patch' ? ['a', 'b'] : ['b'])
+  },
+)

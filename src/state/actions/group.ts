@@ -1,7 +1,7 @@
 import { isGlob, matches } from '../../core/path.ts'
 import type { Staged, Write } from '../../store/entry-store.ts'
 
-/** The error of a call that has run ahead of an earlier one, which then was not stored. It has changed nothing. */
+/** The error of a call that has run ahead of an earlier one, and must run again after it. */
 export class Overtaken extends Error {}
 
 /**
@@ -16,6 +16,8 @@ export class GroupMember {
   #state: 'running' | 'submitted' | 'stored' | 'failed' = 'running'
   /** The paths that the call writes, beginning with its own. */
   #paths: readonly string[] = []
+  /** True if the call went into the commit queue before the previous one was stored. */
+  #isAhead = false
   #notifySubmitted!: () => void
   #notifyStored!: (isStored: boolean) => void
 
@@ -59,6 +61,7 @@ export class GroupMember {
   async submit<T>(writes: readonly Write[], commit: (pass: () => void) => Promise<T>): Promise<T> {
     if (this.#state !== 'running') return commit(() => undefined)
     this.#state = 'submitted'
+    this.#isAhead = this.#previous !== undefined && this.#previous.#state !== 'stored'
     // The pushes of a call have a key, and so a path.
     this.#paths = writes.map(({ path }) => path as string)
     try {
@@ -75,11 +78,14 @@ export class GroupMember {
     if (this.#state !== 'stored') this.#settle('failed')
   }
 
-  /** An error of the call, such as a refusal, stands only if the calls before it were stored as it had assumed. */
+  /**
+   * An error of the call, such as a refusal, stands only if the calls before it were stored as it had assumed. That of
+   * a shared commit never does, since a unique value that an earlier call gives up is free only after the commit.
+   */
   async confirmError(error: unknown): Promise<never> {
     this.end()
     const isInOrder = this.#previous === undefined || (await this.#previous.#isStored)
-    throw isInOrder ? error : new Overtaken()
+    throw isInOrder && !this.#isAhead ? error : new Overtaken()
   }
 
   #settle(state: 'stored' | 'failed'): void {
