@@ -57,6 +57,8 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['refused'],
   ['devices'],
   ['refused', '--dismiss', 'a'],
+  ['task', 'list'],
+  ['task', 'retry', 'a/*'],
   ['webhook', 'list'],
   ['webhook', 'skip', 'a'],
   ['webhook', 'reset', 'a', '--from', 'now'],
@@ -123,7 +125,7 @@ test('the table has every command that asks a node', async () => {
         ? [name]
         : []
   const named = COMMANDS.map(([first, second]) =>
-    ['account', 'cluster', 'events', 'file', 'webhook'].includes(first!)
+    ['account', 'cluster', 'events', 'file', 'task', 'webhook'].includes(first!)
       ? `${first} ${second}`
       : first,
   )
