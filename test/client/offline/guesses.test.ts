@@ -193,7 +193,7 @@ test('a write that is made between the error of a call and its hold waits for th
   const { store, append, answer, retry, pending } = await outboxWith(booking)
   await answer(booking, FAILED)
   await append(undo)
-  await store.hold([booking.stamp])
+  await store.hold([booking])
   expect(await pending()).toEqual([])
   await retry(booking.stamp, true)
   expect(await pending()).toEqual([10n, 30n])
@@ -202,7 +202,7 @@ test('a write that is made between the error of a call and its hold waits for th
 test('the automatic retry of a call leaves a write alone that also builds on a held one', async () => {
   const { store, answer, retry, pending } = await outboxWith(booking, payment, undo)
   await answer(booking, FAILED)
-  await store.hold([payment.stamp])
+  await store.hold([payment])
   await retry(booking.stamp)
   expect(await pending()).toEqual([10n])
 })
@@ -210,7 +210,7 @@ test('the automatic retry of a call leaves a write alone that also builds on a h
 test('so it does if that call is held for a second time, after a retry by hand', async () => {
   const { store, append, answer, retry, pending } = await outboxWith(booking, payment)
   await answer(booking, FAILED)
-  await store.hold([payment.stamp])
+  await store.hold([payment])
   await retry(booking.stamp, true)
   await append(undo)
   await answer(booking, FAILED)

@@ -26,6 +26,7 @@ import { assertDrafts, type QueuedDraft, timestamped, withSeen } from './draft.t
 import { asCalled, isCall, isFinal, isGuessDropped, isShared } from './guesses.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes, refusedOutcome } from './outcomes.ts'
+import { isSameWrite, readFirstTimestamp } from './same-write.ts'
 import { type Queue, Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
 import { type InheritedClock, Timestamps } from './timestamps.ts'
@@ -114,7 +115,7 @@ export class Outbox {
   /** Counts the writes added to the outbox, so that a refresh can detect that it has missed one. */
   #appended = 0
   /** The failed calls that will share the next transaction. */
-  #holding: { timestamps: bigint[]; done: Promise<Set<bigint>> } | undefined
+  #holding: { writes: PendingWrite[]; done: Promise<Set<bigint>> } | undefined
   #isClosed = false
 
   constructor(store: OutboxStore, host: OutboxHost) {
@@ -266,7 +267,9 @@ export class Outbox {
       await Promise.all([
         this.#store.requeue(isRetryable, this.#host.platform.randomHex(32)),
         ...[this.#store, ...this.unmoved.map(({ store }) => store)].map((store) =>
-          store.rewrite((record, writes) => this.#timestamps.corrected(record, writes, offset)),
+          store.rewrite((record, writes, refused) =>
+            this.#timestamps.corrected(record, writes, offset, refused),
+          ),
         ),
       ])
       await this.refresh()
@@ -313,12 +316,14 @@ export class Outbox {
     this.#host.onAcknowledged?.(acknowledged)
     this.#publish({ writes, refused, overruled, conflicts, unmoved })
     this.#scheduleRequeue()
-    // An awaited write that has left the storage was delivered by another tab.
-    const left = new Set(writes.map(({ stamp }) => stamp))
+    // An awaited write that has left the storage was delivered by another tab. That tab may also have restamped it.
+    const left = new Set(writes.map(readFirstTimestamp))
     for (const timestamp of awaited) {
       if (left.has(timestamp)) continue
-      const failed = refused.find(({ write }) => write.stamp === timestamp)
-      const hasLost = overruled.some(({ write, partly }) => write.stamp === timestamp && !partly)
+      const failed = refused.find(({ write }) => readFirstTimestamp(write) === timestamp)
+      const hasLost = overruled.some(
+        ({ write, partly }) => readFirstTimestamp(write) === timestamp && !partly,
+      )
       const outcome = hasLost ? 'overruled' : 'written'
       this.#outcomes.resolve(
         timestamp,
@@ -411,10 +416,10 @@ export class Outbox {
   async #failCall(write: PendingWrite, error: ClientError): Promise<WriteOutcome> {
     // Later edits of a text need this one, and the user has not been told of a failure.
     if (isYjsChunk(partsOf(write)[0]!.data)) throw Object.assign(error, { kept: true })
-    const refused = this.refused.find((each) => each.write.stamp === write.stamp)
+    const refused = this.refused.find((each) => isSameWrite(each.write, write))
     // Another tab has delivered the batch, and only its last addition waits for an entry.
     if (refused && refused.write.kind !== write.kind) return 'written'
-    const isRetried = await this.#hold(write.stamp).catch((failure: unknown) => {
+    const isRetried = await this.#hold(write).catch((failure: unknown) => {
       this.#report(failure)
       return refused !== undefined && (isRetryable(refused) || isShared(refused))
     })
@@ -423,20 +428,20 @@ export class Outbox {
   }
 
   /** Resolves to true if an automatic retry has begun first. */
-  async #hold(timestamp: bigint): Promise<boolean> {
+  async #hold(write: PendingWrite): Promise<boolean> {
     if (this.#holding === undefined) {
-      const timestamps: bigint[] = []
+      const writes: PendingWrite[] = []
       const done = Promise.resolve().then(async () => {
         this.#holding = undefined
-        const retried = await this.#store.hold(timestamps)
+        const retried = await this.#store.hold(writes)
         this.tellTabs()
         await this.refresh().catch((error: unknown) => this.#report(error))
         return retried
       })
-      this.#holding = { timestamps, done }
+      this.#holding = { writes, done }
     }
-    this.#holding.timestamps.push(timestamp)
-    return (await this.#holding.done).has(timestamp)
+    this.#holding.writes.push(write)
+    return (await this.#holding.done).has(write.stamp)
   }
 
   async #discard(chosen: Dismissal): Promise<PendingWrite[]> {

@@ -1,7 +1,7 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { renamedClient } from '../../../core/write-base.ts'
-import type { PendingWrite } from '../../writes.ts'
+import type { PendingWrite, RefusedWrite } from '../../writes.ts'
 import { partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
 import type { ClientRecord } from '../storage/schema.ts'
@@ -58,11 +58,13 @@ export class Timestamps {
    *
    * Such a node also treats all lower timestamps of this client id as duplicates. So the client continues under a new
    * id.
+   * @param refused no write gets one of their timestamps, or it would replace that row
    */
   corrected(
     before: ClientRecord,
     queued: readonly PendingWrite[],
     offset: bigint,
+    refused: readonly RefusedWrite[] = [],
   ): [ClientRecord, readonly PendingWrite[]] {
     const record = { ...before, offset }
     if (offset > this.#maxDriftMs * 1e6) record.fastNode = this.#node
@@ -76,11 +78,13 @@ export class Timestamps {
     clock.observe(record.delivered)
     clock.observe(record.mark)
     const gained = gainBetween(before, record, this.#node)
+    const taken = new Set(refused.flatMap(({ write }) => partsOf(write)).map(({ stamp }) => stamp))
     const timestamped = writes.slice(valid.length).map((write): PendingWrite => {
       const [made, now] = [write.stamp - gained, clock.time()]
       // The first part of a batch gets that time, and the others the timestamps after it.
       clock.raise((made < now ? made : now) - 1n)
-      clock.raise(clock.mark + BigInt(partsOf(write).length))
+      do clock.raise(clock.mark + BigInt(partsOf(write).length))
+      while (partsOf({ ...write, stamp: clock.mark }).some(({ stamp }) => taken.has(stamp)))
       const stamp = clock.mark
       return { ...write, stamp, setBack: (write.setBack ?? 0n) + write.stamp - stamp }
     })

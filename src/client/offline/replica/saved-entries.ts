@@ -1,6 +1,7 @@
 import { ClientError } from '../../error.ts'
 import type { PendingWrite } from '../../writes.ts'
-import { type CopyRow, DIRECTORY_KEY, keyOf, type Tables } from '../storage/schema.ts'
+import { findRows } from '../outbox/same-write.ts'
+import { type CopyRow, DIRECTORY_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage, Transaction } from '../storage/storage.ts'
 import { isBuilt } from './indexer.ts'
 import { deleteIndex } from './stored-index.ts'
@@ -26,9 +27,10 @@ export class SavedEntries {
     await check()
     const result = await storage.changeIfRoom(
       acknowledged.length > 0 ? ['copies', 'outbox'] : ['copies'],
-      (tables) => {
-        for (const write of acknowledged) tables.outbox.delete(keyOf(write))
-        return change(tables)
+      async (tables) => {
+        const result = await change(tables)
+        for (const { key } of await findRows(tables, acknowledged)) tables.outbox.delete(key)
+        return result
       },
     )
     await check().catch(async (error: unknown) => {
