@@ -290,7 +290,7 @@ function isJwt(key: string): boolean {
   return key[0] === 'j'
 }
 
-function isOpaque(key: string): boolean {
+export function isOpaque(key: string): boolean {
   return key[0] === 't' && key !== NO_TOKEN
 }
 

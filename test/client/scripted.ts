@@ -46,10 +46,15 @@ export class ScriptedSocket extends EventTarget {
 
   /** Sends the greeting, and answers an offline client's question about the time. */
   async greet(hello: object = {}): Promise<void> {
-    const greeting = greetingJson({ ...HELLO, ...hello }, BigInt(Date.now()) * 1_000_000n)
-    await this.say(0, JSON.parse(greeting))
+    await this.sayHello(hello)
     for (const { id, path } of this.all('ping'))
       await this.say(id, { result: path === 'time' ? Date.now() * 1e6 : null })
+  }
+
+  /** Greets, but leaves the client's question for the time unanswered. */
+  async sayHello(hello: object): Promise<void> {
+    const greeting = greetingJson({ ...HELLO, ...hello }, BigInt(Date.now()) * 1_000_000n)
+    await this.say(0, JSON.parse(greeting))
   }
 
   async end(): Promise<void> {

@@ -142,6 +142,26 @@ test('with `device`, a waiting write and file pass to the next user, as stored o
   expect(await deliveredAs('bob')).toEqual([1])
 })
 
+test('a token that is replaced right after its greeting leaves no write behind', async () => {
+  let token = 'first'
+  const storage = () => Promise.resolve(new LastingEngine())
+  const { client, socket } = await scriptedClient({ offline: true, storage, token: () => token })
+  const rotate = async (next: string) => {
+    token = next
+    await socket().end()
+    await pass(1000)
+  }
+  await socket().greet({ principal: 'ada' })
+  await rotate('second')
+  await client.set('sales/1', 1)
+  await socket().sayHello({ principal: 'ada' })
+  await rotate('third')
+  await client.set('sales/2', 2)
+  await socket().greet({ principal: 'ada' })
+  expect(socket().all('deliver')).toMatchObject([{ data: [{ data: 1 }, { data: 2 }] }])
+  expect(client.sync.state).toMatchObject({ pending: 2, stranded: [] })
+})
+
 test('a write at the start is kept if the token is rotated while the storage opens', async () => {
   const engines = new Map<string, LastingEngine>()
   let opening = Promise.resolve()

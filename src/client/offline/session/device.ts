@@ -5,7 +5,7 @@ import { readRequest } from '../../../core/protocol/requests.ts'
 import type { Found } from '../../../core/query/options.ts'
 import type { Entry } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
-import { LAST_USER, type UserScope } from '../../identity.ts'
+import { isOpaque, LAST_USER, type UserScope } from '../../identity.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
 import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { isReused, storageError } from '../error.ts'
@@ -182,8 +182,9 @@ export class Device implements Users {
     if (this.#isClosed) return
     const scope = this.#host.identity.current!
     if (scope !== this.#scope) {
+      const former = this.#scope
       this.#scope = scope
-      void this.#switch(holderOf(scope))
+      void this.#switch(holderOf(scope), former)
     }
     if (this.showsFormerUser) {
       this.#latest?.close().catch((error: unknown) => this.failed(error))
@@ -471,14 +472,23 @@ export class Device implements Users {
     await eraseAllUsers(this.#host)
   }
 
-  /** Switches to the storage of the named user, or else of the token, once all earlier switches have ended. */
-  async #switch(holder: string | undefined): Promise<void> {
+  /**
+   * Switches to the storage of the named user, or else of the token, once all earlier switches have ended.
+   * @param former the scope whose token has just been replaced
+   */
+  async #switch(holder: string | undefined, former?: UserScope): Promise<void> {
     // Another user may sign in meanwhile, whose token must not be mapped to this user's storage.
     const user = userOf(this.#host, this.#scope)
     const before = this.#opening.catch(() => undefined)
+    // A token may go between its greeting and the switch to its user. Its writes must not wait for its return.
+    const named = former && isOpaque(former.key) ? holderOf(former) : undefined
+    const missed = named === this.#holder ? undefined : named
     this.#holder = holder
     this.#current = this.#failure = undefined
-    this.#opening = before.then((open) => this.#openFor(user, holder, open))
+    this.#opening = before.then((open) => {
+      if (former && missed) this.#storages.noteNamedToken(former.key, missed)
+      return this.#openFor(user, holder, open)
+    })
     const session = await this.#activate(this.#opening)
     if (session === undefined || session === (await before)) return
     this.#reportStranded()

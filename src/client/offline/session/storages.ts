@@ -37,7 +37,7 @@ export class Storages {
   readonly #users = new Map<string, UserStorage>()
   /** The erased storages that are still in the map, since a full device has refused its update. */
   readonly #erased = new Set<string>()
-  /** The users whom a node has named for tokens, by key, while the device has no room to store that. */
+  /** The users whom a node has named for tokens, by key, until that is stored. A full device delays it. */
   readonly #namedTokens = new Map<string, string>()
   readonly #inOrder = serial()
   #map: StorageMap = {}
@@ -138,6 +138,11 @@ export class Storages {
     // Another page may have erased this storage, which would then pass to another user.
     if (hasLostLock) return this.select(given, holder, inUse)
     return this.named(this.#map['last']!)
+  }
+
+  /** Notes the user of a token that is no longer in use. The next selection stores that. */
+  noteNamedToken(key: string, holder: string): void {
+    this.#namedTokens.set(key, holder)
   }
 
   /** Stores the users of tokens, if there was no room for that before and is now. */
