@@ -142,6 +142,16 @@ test('with `device`, a waiting write and file pass to the next user, as stored o
   expect(await deliveredAs('bob')).toEqual([1])
 })
 
+test('close() counts a write that is stored only after its wait for delivery has ended', async () => {
+  const { client, resume } = await slowPage(ADA)
+  const writing = client.set('sales/1', 1)
+  const closing = client.close()
+  await pass(5000)
+  await resume()
+  expect(await writing).toMatchObject({ outcome: 'pending' })
+  expect(await closing).toBe(1)
+})
+
 test('a token that is replaced right after its greeting leaves no write behind', async () => {
   let token = 'first'
   const storage = () => Promise.resolve(new LastingEngine())

@@ -394,12 +394,16 @@ export class Device implements Users {
       void this.#switch(holder)
   }
 
-  /** Makes the last sync state count the user's writes in all their storages, which other tabs may have changed. */
+  /**
+   * Makes the last sync state count the user's writes in all their storages. Other tabs may have changed them, and a
+   * closed outbox shows no write that was still being stored.
+   */
   async #recountPending(open: UserStorage): Promise<void> {
     const names = this.#storages.namesOfUser(await this.#storages.readMap())
-    if (names.every((name) => name === open.name)) return
+    await open.writes.markAcknowledged()
     let count = 0
-    for (const name of names)
+    // A browser that wipes the databases leaves no map, but the open storage gets its writes back.
+    for (const name of names.length > 0 ? names : [open.name])
       count += await this.#storages.named(name).storage.read(WRITE_TABLES, unsentWritesIn)
     const { status } = this.#host
     status.change({ pending: Math.max(0, count - status.state.refused.length) })
