@@ -76,6 +76,53 @@ test('waiting additions show once, whether or not a newer version has them', () 
   expect(overlay.get('a/1')?.data).toBe('{"n":108}')
 })
 
+describe('a backlog of additions', () => {
+  function createBacklog(length: number) {
+    const table = new EntryTable(system.nowMs)
+    const overlay = new Overlay(table)
+    const work = { applied: 0 }
+    const data = Object.defineProperty({}, 'n', {
+      enumerable: true,
+      get: () => (work.applied++, -1),
+    })
+    const writes = Array.from({ length }, (_, at): ShownWrite => ({
+      kind: 'add',
+      path: 'a/1',
+      stamp: BigInt(6 + at),
+      data,
+    }))
+    put(table, 'a/1', 5, '{"n":0}')
+    overlay.change({ all: writes })
+    /** Passes on the node's version, which a watch reads, and then its answer to one write. */
+    const answer = (at: number, n: number, created = 5n) => {
+      const updated = writes[at]!.stamp
+      table.set('a/1', { ...table.get('a/1')!, created, updated, data: `{"n":${n}}` })
+      overlay.get('a/1')
+      overlay.change({ settled: [writes[at]!] })
+      return overlay.get('a/1')!
+    }
+    return { answer, work }
+  }
+
+  test.each([20, 200])('of %i is not applied again after each answer', (length) => {
+    const { answer, work } = createBacklog(length)
+    for (let at = 0; at < length; at++) expect(answer(at, -1 - at).data).toBe(`{"n":${-length}}`)
+    expect(work.applied).toBeLessThanOrEqual(2 * length)
+  })
+
+  test('is shown on top of what else has changed at the node', () => {
+    const { answer } = createBacklog(10)
+    expect(answer(0, -1).data).toBe('{"n":-10}')
+    expect(answer(1, 98).data).toBe('{"n":90}')
+    expect(answer(2, 97, 4n)).toMatchObject({ data: '{"n":90}', created: 4n })
+  })
+
+  test('loses an addition that the node has not counted', () => {
+    const { answer } = createBacklog(10)
+    expect(answer(0, 0).data).toBe('{"n":-9}')
+  })
+})
+
 test('a list that a limit has truncated is complete only up to its last entry', () => {
   const table = new EntryTable(system.nowMs)
   const [overlay, selector] = [new Overlay(table), new Selector('a/*\n{"limit":2}', table)]

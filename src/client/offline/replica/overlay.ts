@@ -7,6 +7,13 @@ import { deletion, type Version } from './version.ts'
 import type { Translator } from '../../../core/merge/migration/translation.ts'
 import { mergePatched } from '../merge-patch.ts'
 
+/** The result of applying additions to a version that has none of them. */
+interface Sum {
+  readonly base: Version
+  readonly additions: readonly ShownWrite[]
+  readonly result: Version
+}
+
 /** A device's table as the app sees it: with the writes of the outbox on top. */
 export class Overlay {
   /** The paths that may look different since this set was last cleared. */
@@ -19,6 +26,8 @@ export class Overlay {
   readonly #stale = new Set<string>()
   /** The last version that was shown of each path with additions. It has each of them once. */
   readonly #counted = new Map<string, Version | undefined>()
+  /** The last sum of each path whose writes were all additions. */
+  readonly #sums = new Map<string, Sum>()
   /** The writes by their path, oldest first. */
   readonly #writes = new Map<string, readonly ShownWrite[]>()
   /** The deletes by their glob, oldest first. */
@@ -122,7 +131,10 @@ export class Overlay {
       this.#touch(pattern)
       // Count now, before a newer version comes.
       if (now.some(isAddition)) this.get(pattern)
-      else this.#counted.delete(pattern)
+      else {
+        this.#counted.delete(pattern)
+        this.#sums.delete(pattern)
+      }
     }
   }
 
@@ -138,13 +150,35 @@ export class Overlay {
     const isUnclear = first && version?.data && timestampOf(version) >= first.stamp
     const counted = isUnclear && this.#counted.get(path)
     if (counted && counted.pending) version = counted
-    let isAfterGuess = false
-    for (const write of writes) {
-      isAfterGuess ||= isShownGuess(write)
-      version = this.#applied(version, write, first !== undefined, isAfterGuess)
+    if (first && version?.data && !isUnclear && writes.every(isAddition)) {
+      version = this.#addAll(version, writes)
+    } else {
+      let isAfterGuess = false
+      for (const write of writes) {
+        isAfterGuess ||= isShownGuess(write)
+        version = this.#applied(version, write, first !== undefined, isAfterGuess)
+      }
     }
     if (first) this.#counted.set(path, version)
     return version
+  }
+
+  /**
+   * Applies additions to an older version. The last result still holds if that version has changed only by the
+   * additions that were settled since. Otherwise each answer of the node would cost as much as the whole backlog.
+   */
+  #addAll(base: Version, additions: readonly ShownWrite[]): Version {
+    const add = (version: Version, write: ShownWrite) => this.#applied(version, write, true, false)!
+    const last = this.#sums.get(base.path)
+    const isKnown =
+      last &&
+      areSame(last.additions.slice(-additions.length), additions) &&
+      isSameBase(last.additions.slice(0, -additions.length).reduce(add, last.base), base)
+    const result = isKnown
+      ? { ...last.result, atMs: this.#table.nowMs() }
+      : additions.reduce(add, base)
+    this.#sums.set(base.path, { base, additions, result })
+    return result
   }
 
   #applied(
@@ -173,9 +207,10 @@ export class Overlay {
 
 /** Dates a write after the future-dated version that it replaces, as the node will. */
 function afterSeen(write: ShownWrite): ShownWrite {
-  const [read = 0, serial = 0] = write.seen?.[0] ?? []
   // The node may date an addition earlier, and it would then show twice.
-  if (write.kind === 'add' || BigInt(read) < write.stamp) return write
+  if (write.kind === 'add') return write
+  const [read = 0, serial = 0] = write.seen?.[0] ?? []
+  if (BigInt(read) < write.stamp) return write
   return { ...write, stamp: BigInt(read) + BigInt(serial) }
 }
 
@@ -216,6 +251,11 @@ function areSame(a: readonly ShownWrite[], b: readonly ShownWrite[]): boolean {
   return a.every(
     ({ stamp, refused }, at) => stamp === b[at]!.stamp && refused?.code === b[at]!.refused?.code,
   )
+}
+
+/** Compares what a later write takes from a version. */
+function isSameBase(a: Version, b: Version): boolean {
+  return a.data === b.data && a.created === b.created
 }
 
 /** Makes the version that a write leaves at its path; undefined if it changes nothing, as when `stored` is newer. */
