@@ -1,3 +1,4 @@
+/// <reference lib="esnext.typedarrays" />
 import type { AuthorFields } from '../../author.ts'
 import {
   authorFault,
@@ -74,9 +75,7 @@ function signatureTuple(author: Signature): Packable {
   const [, start = author.origin, digits] = HEX_END.exec(author.origin) ?? []
   const names = authorTuple(author)
   if (digits === undefined && names === null) return start
-  const bytes = new Uint8Array(digits === undefined ? 0 : 16)
-  for (let at = 0; at < bytes.length; at++)
-    bytes[at] = parseInt(digits!.slice(2 * at, 2 * at + 2), 16)
+  const bytes = Uint8Array.fromHex(digits ?? '')
   return names === null ? [start, bytes] : [start, bytes, names]
 }
 
@@ -139,9 +138,7 @@ export class FieldReader {
 function readSignature(value: unknown, entry: AuthorFields): Signature {
   const [start, bytes, names] = typeof value === 'string' ? [value] : readTuple(value, 'author')
   let origin = readText(start, 'origin')
-  for (const byte of bytes === undefined ? [] : readBytes(bytes, 'origin')) {
-    origin += byte.toString(16).padStart(2, '0')
-  }
+  if (bytes !== undefined) origin += readBytes(bytes, 'origin').toHex()
   const { by, via } = names === true ? entry : readAuthor(names)
   const signature = { origin, by, via }
   return authorFault(signature) === undefined ? signature : invalid('an author')
