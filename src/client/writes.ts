@@ -207,10 +207,11 @@ export async function sendWrites(
       ? written(told, 'written')
       : withDeleted(drafts, told.paths, told.deleted)
   }
+  if (op !== 'push' && op !== 'set') return withDeleted(drafts, [path], [Number(answer)])
   // A push gets its path from the node, and the call of an action its result.
-  if (op === 'push' || op === 'set')
-    return [{ ...(JSON.parse(answer) as Written), outcome: 'written' }]
-  return withDeleted(drafts, [path], [Number(answer)])
+  const told = JSON.parse(answer) as Written | null
+  const stored = written([op === 'push' ? told!.path : path], 'written')[0]!
+  return [told?.result === undefined ? stored : { ...stored, result: told.result }]
 }
 
 function withDeleted(
