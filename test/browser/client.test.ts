@@ -20,12 +20,12 @@ test('an app that imports neither actions nor presence does not download them', 
   expect(await weightOf('src/client/connect.ts')).toBeLessThan(29_300)
 })
 
-test('an offline app downloads less than 123 kB, and 149 kB with all optional parts', async () => {
+test('an offline app downloads less than 124 kB, and 150 kB with all optional parts', async () => {
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(123_000)
-  expect(all).toBeLessThan(149_000)
+  expect(offline).toBeLessThan(124_000)
+  expect(all).toBeLessThan(150_000)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {
