@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { defineConfig } from 'vitepress'
+import llmstxt from 'vitepress-plugin-llms'
 
 /** The path under which the site is served, such as `/skerry/` on GitHub Pages. */
 const base = process.env.SITE_BASE ?? '/'
 
 /** Makes the sidebar from the manual's index, which is the only table of contents. */
-function sidebarOf(index) {
+function readSidebar(index) {
   const parts = []
   let group
   for (const line of index.replaceAll('`', '').split('\n')) {
@@ -19,7 +20,11 @@ function sidebarOf(index) {
       siblings.push(group)
     } else if (target) group.items.push({ text, link: posix.join('/docs', target) })
   }
-  return parts
+  const reference = parts.pop()
+  return [
+    { text: 'Guides', items: parts },
+    { text: reference.text, items: reference.items },
+  ]
 }
 
 /** Gives headings the anchors that they have on GitHub. */
@@ -47,7 +52,7 @@ function fuzzy(term) {
   return term.length > 5 ? 0.2 : false
 }
 
-const sidebar = sidebarOf(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'))
+const sidebar = readSidebar(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'))
 
 export default defineConfig({
   title: 'Skerry',
@@ -58,8 +63,11 @@ export default defineConfig({
   cacheDir: 'node_modules/.cache/vitepress',
   head: [['link', { rel: 'icon', href: `${base}icon.svg` }]],
   metaChunk: true,
-  // The search index is one large chunk, which loads only when the search opens.
-  vite: { build: { chunkSizeWarningLimit: 2000 } },
+  vite: {
+    // The search index is one large chunk, which loads only when the search opens.
+    build: { chunkSizeWarningLimit: 2000 },
+    plugins: [llmstxt({ includeUnlistedPages: false })],
+  },
   // The manual has the reader open nodes on their own machine.
   ignoreDeadLinks: 'localhostLinks',
   markdown: {

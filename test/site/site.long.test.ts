@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, type TestContext } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
-import { root } from '../repo/sources.ts'
+import { read, root } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
 
 shareChromium()
@@ -59,4 +59,14 @@ test('on a phone, the menu leads to a page, and a link to the listing of a file'
   await page.getByText('localStorage').first().waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(375)
   expect(failures).toEqual([])
+})
+
+test('llms.txt leads a coding agent to the Markdown of each page', async (context) => {
+  if (!existsSync(SITE)) context.skip('the site is not built: npm run docs:site')
+  const { url } = await runningNode({ app: SITE })
+  const download = async (path: string) => (await fetch(url + path)).text()
+  const links = (await download('/llms.txt')).matchAll(/^- \[(.+)\]\((.+)\)$/gm)
+  const pages = Array.from(links, ([, title, path]) => ({ title: title!, path: path! }))
+  expect(pages).toHaveLength(read('docs/README.md').match(/^- \[/gm)!.length)
+  for (const { title, path } of pages) expect(await download(path)).toContain(`\n# ${title}\n`)
 })
