@@ -1,5 +1,5 @@
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
-import { refuseTilde } from '../core/tilde.ts'
+import { checkLocalPath } from '../core/local-path.ts'
 
 /** Wraps a file system error in SKERRY_FILE_FAILED; a SkerryError passes unchanged. */
 export function fileFailure(file: string, error: unknown): SkerryError {
@@ -9,5 +9,5 @@ export function fileFailure(file: string, error: unknown): SkerryError {
 
 /** Returns the parser of an argument that names a file or directory to create. */
 export function pathToCreate(name: string): (path: string) => string {
-  return (path) => refuseTilde(name, path)
+  return (path) => checkLocalPath(name, path)
 }

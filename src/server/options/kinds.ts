@@ -1,7 +1,7 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { type Removed, removedError } from '../../core/removed.ts'
 import { assertKey } from '../../core/path.ts'
-import { refuseTilde } from '../../core/tilde.ts'
+import { checkLocalPath } from '../../core/local-path.ts'
 import { isRecord } from '../../core/value.ts'
 
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
@@ -101,7 +101,7 @@ const anyDirectory = text('<dir>', 'the path of a directory')
 
 export const directory: typeof anyDirectory = {
   ...anyDirectory,
-  read: (name, given) => refuseTilde(name, anyDirectory.read(name, given)),
+  read: (name, given) => checkLocalPath(name, anyDirectory.read(name, given)),
 }
 
 /** The option type for a path, a glob or `**`. A bad value throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */
