@@ -22,6 +22,8 @@ test.each<[ServerOptions, string]>([
   [{ quota: { writesPerMinute: 5 } }, "it needs 'tokenFile'"],
   [{ data: '~/skerry' }, "only a shell expands '~'"],
   [{ backup: { dir: '~/backups' } }, "only a shell expands '~'"],
+  [{ data: 'postgres://app:secret@127.0.0.1/app' }, "'postgres://…': it takes a path"],
+  [{ backup: { dir: 's3://bucket/app' } }, 'to a bucket by --backup-to'],
   [{ leader, filters: limited }, "delete the leader's entries"],
   [
     { leader, pushKey: ['sales/*'], filters: { '**': { ttlMs: 9 } } },

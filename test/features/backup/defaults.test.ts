@@ -159,6 +159,17 @@ test.each([
   expect(existsSync('~')).toBe(false)
 })
 
+test.each([
+  ['backup s3://bucket/app', 'to a bucket by --backup-to', 's3:'],
+  ['export s3://bucket/all.ndjson', 'a path on this machine', 's3:'],
+  ['restore backup --data --force', 'the path is missing', '--force'],
+])('skerry %s is refused, and creates no folder', async (line, cause, folder) => {
+  const { code, stderr } = await run(line.split(' '))
+  expect(stderr).toContain(cause)
+  expect(code).toBe(2)
+  expect(existsSync(folder)).toBe(false)
+})
+
 test('the backup at the start has the registry, and so has one before the start', async () => {
   const cluster = { name: 'c' }
   const node = await new ScheduledNode().start({}, { cluster })
