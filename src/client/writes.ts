@@ -1,5 +1,5 @@
 import type { CommitLevel } from '../core/commitment.ts'
-import { conditionMistake } from '../core/mistakes/arguments.ts'
+import { conditionMistake, writeMistake } from '../core/mistakes/arguments.ts'
 import { isGlob } from '../core/path.ts'
 import { batchRequest, withSettings, writeRequest } from '../core/protocol/requests.ts'
 import type { Where } from '../core/query/options.ts'
@@ -152,6 +152,7 @@ export interface CallResult {
  */
 export function withConditions(drafts: readonly Draft[], options: WriteOptions): readonly Draft[] {
   for (const given of [options, ...drafts]) refuseMistake(conditionMistake(given))
+  for (const draft of drafts) refuseMistake(writeMistake({ ...options, ...draft }))
   for (const [name, value] of Object.entries(options) as [string, unknown][]) {
     if (value === undefined || name === 'commit' || name === 'commitTimeoutMs') continue
     if (name !== 'form') assertCondition(name)

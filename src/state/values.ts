@@ -11,7 +11,7 @@ import { TimeSlice } from '../core/time-slice.ts'
 import { isObject, serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
-import { conditionMistake, watchMistake } from '../core/mistakes/arguments.ts'
+import { conditionMistake, idMistake, watchMistake, writeMistake } from '../core/mistakes/arguments.ts'
 import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
@@ -153,6 +153,7 @@ export class ValueState {
     data: T,
     options: WriteOptions = {},
   ): Promise<WrittenValue<T>> {
+    refuseMistake(idMistake(path))
     return this.#written<T>(await this.text.set(path, jsonText(data), options))
   }
 
@@ -169,6 +170,7 @@ export class ValueState {
     data: T,
     options: CommitOptions = {},
   ): Promise<WrittenValue<T>> {
+    refuseMistake(idMistake(glob))
     return this.#written<T>(await this.text.push(glob, jsonText(data), options))
   }
 
@@ -224,7 +226,8 @@ export class ValueState {
    * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED, SKERRY_WRITE_FAILED, SKERRY_RANGE_INVALID
    * @example await state.delete('todos/*', { where: { done: true } })
    */
-  delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
+  async delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
+    refuseMistake(writeMistake({ ...options, op: 'delete', path: pattern }))
     return this.text.delete(pattern, snapshotOf(options))
   }
 

@@ -88,6 +88,12 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
     GLOB,
     { orderBy: 'kind', after: { path: PATH, created: 1n } },
   ],
+  'an undefined id': ['RRR+.', 'set', 'tasks/undefined', {}],
+  'a null id': ['RRR+.', 'set', 'tasks/null', {}],
+  'an id that is not awaited': ['RRR+.', 'set', 'tasks/[object Promise]', {}],
+  'a push below an id that is NaN': ['RRR+.', 'push', 'users/NaN/tasks/*', {}],
+  'an id that only contains such a word': ['++++.', 'set', 'tasks/nullable', {}],
+  'a delete of an undefined id': ['+++..', 'delete', 'tasks/undefined'],
   'a dotted key': ['RRRRR', 'patch', PATH, { 'price.net': 12 }],
   'an operator': ['RRRRR', 'patch', PATH, { price: { net: { $inc: 1 } } }],
   'harmless keys': ['+++++', 'patch', PATH, { 'a.b': 1, $schema: 1, price: { 1: {} } }],
@@ -111,6 +117,8 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'options that are not awaited': ['RRR..', 'delete', GLOB, Promise.resolve({ where: { a: 1 } })],
   'an id after a path': ['RRR..', 'delete', 'tasks', 7],
   'where: undefined': ['RRR..', 'delete', GLOB, { where: undefined }],
+  'an undefined id after a glob': ['RRR..', 'delete', GLOB, { id: undefined }],
+  'an option without a value': ['+++..', 'delete', GLOB, { commit: undefined }],
   'a misspelt field': ['R.RRR', 'delete', GLOB, { where: { staus: { ne: 'open' } } }],
   'swapped letters': ['R.RR.', 'delete', GLOB, { where: { 'pirce.net': { notIn: [9, 10] } } }],
   'a missing field with exists': [
@@ -408,6 +416,30 @@ test.each([
   const using = state.set('notes/1', TASK).then(() => state.delete('notes/1'))
   await expect(using).rejects.toMatchObject(refusal('FILTER_REFUSED'))
   expect(await state.keys('notes/*')).toHaveLength(hook === 'delete' ? 1 : 0)
+})
+
+test.each([
+  { op: 'delete', path: GLOB, data: { status: 'done' } },
+  { op: 'delete', path: GLOB, id: undefined },
+  { op: 'set', path: 'tasks/undefined', data: {} },
+] as const)('a batch or a transaction with %o is refused', async (write) => {
+  const node = await filledNode()
+  for (const api of [node.state, connected(node.url), await disconnected(node, {})])
+    await expect(api.batch([write])).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  const deciding = node.state.transaction(() => [write])
+  await expect(deciding).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  expect(await node.state.keys(GLOB)).toHaveLength(3)
+})
+
+test('an entry that is stored under an undefined id can be read, patched and deleted', async () => {
+  const node = await runningNode()
+  for (const api of [node.state, connected(node.url)]) {
+    await node.state.text.set('tasks/undefined', '{"a":1}')
+    await api.patch('tasks/undefined', { b: 2 })
+    expect((await api.get('tasks/undefined'))?.data).toEqual({ a: 1, b: 2 })
+    await api.delete('tasks/undefined')
+    expect(await node.state.keys()).toEqual([])
+  }
 })
 
 test('filters that only check, or return the data, pass', async () => {

@@ -14,6 +14,43 @@ export function conditionMistake(options: unknown = {}): string | undefined {
   return optionsMistake(options)
 }
 
+/** Matches a segment that a template makes of an id that is missing, not awaited, or a whole object. */
+const NO_ID = /(?:^|\/)(undefined|null|NaN|\[object \w+\])(?:\/|$)/
+
+/** Finds a path to create that lacks an id. All users with that mistake would share, and overwrite, one entry. */
+export function idMistake(path: string): string | undefined {
+  const segment = NO_ID.exec(path)?.[1]
+  return (
+    segment &&
+    `the path has '${segment}' in the place of an id; pass the id, or prefix ids that may be this text`
+  )
+}
+
+/** Matches the names that a delete may have without a value. */
+const OPTIONAL = /^(data|form|if(None)?Match|commit(TimeoutMs)?|idempotencyKey|from)$/
+
+/**
+ * Finds what is meant to narrow a delete by glob, and would never reach the node to be refused there.
+ * @param given the options of the delete, or its write in a batch
+ */
+function deleteMistake(pattern: string, given: object): string | undefined {
+  const [name] =
+    Object.entries(given).find(([name, value]) =>
+      value === undefined ? !OPTIONAL.test(name) : name === 'data',
+    ) ?? []
+  return name && isGlob(pattern)
+    ? `a delete ignores '${name}', and would delete all; put an id in the path, or use 'where'`
+    : undefined
+}
+
+/** Finds the mistake of a write, as it stands in a batch. */
+export function writeMistake(write: { op: string; path: unknown }): string | undefined {
+  const { op, path } = write
+  if (typeof path !== 'string') return undefined
+  if (op === 'delete') return deleteMistake(path, write)
+  return op === 'set' || op === 'push' ? idMistake(path) : undefined
+}
+
 export function listMistake(pattern: string): string | undefined {
   return isGlob(pattern)
     ? undefined

@@ -1,5 +1,5 @@
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
-import { conditionMistake } from '../../core/mistakes/arguments.ts'
+import { conditionMistake, writeMistake } from '../../core/mistakes/arguments.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
 import { ofItem } from './batch.ts'
@@ -34,7 +34,7 @@ export function formOf(form: PatchForm | undefined) {
 
 export function requestOf(write: ValueWrite, item: number): WriteRequest {
   try {
-    refuseMistake(conditionMistake(write))
+    refuseMistake(conditionMistake(write) ?? writeMistake(write))
     if (write.op === 'delete') return snapshotOf(write)
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }

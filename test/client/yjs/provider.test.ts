@@ -91,7 +91,7 @@ test('compaction keeps unsealed and unreadable entries', async () => {
   const node = await runningNode()
   const client = connected(node.url)
   await (await open(client)).save('a')
-  await node.state.set(`${PATH}/null`, { v: 2 })
+  await node.state.set(`${PATH}/unsealed`, { v: 2 })
   await node.state.set(`${PATH}/sum`, {
     ...encodeCopy(Y.encodeStateAsUpdateV2(new Y.Doc())),
     sum: 1,

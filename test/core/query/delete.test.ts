@@ -43,7 +43,7 @@ test.each([
   for (const index of [undefined, { 'notes/*': Object.keys(where) }]) {
     const { state } = await shop({ index })
     await state.set('notes/bare', {})
-    await state.set('notes/null', { tags: null })
+    await state.set('notes/empty', { tags: null })
     await state.set('notes/kept', data)
     await expect(state.delete('notes/*', { where })).rejects.toMatchObject({
       code: 'SKERRY_CONDITION_MISFIT',
