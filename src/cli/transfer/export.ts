@@ -47,7 +47,7 @@ export function addExport(program: Command): void {
 async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
   if (file === '-') await printAll(source.pieces(true))
-  else await writeWhole(file, piecesFor(file, source, flags.times !== false))
+  else await writeWhole(file, piecesFor(file, source, flags.times !== false), source)
   writeErr(`${counted(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
     writeErr('the export has references to files, but not their bytes; a backup has both\n')
@@ -74,7 +74,11 @@ function piecesFor(file: string, source: Export, hasTimes: boolean): AsyncIterab
 }
 
 /** Writes to a temporary name and renames it, so that the file is never a partial export. */
-async function writeWhole(file: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+async function writeWhole(
+  file: string,
+  pieces: AsyncIterable<Uint8Array>,
+  source: Export,
+): Promise<void> {
   const write = (target: Writable | ((bytes: AsyncIterable<Uint8Array>) => Promise<void>)) =>
     file.endsWith('.gz') ? pipeline(pieces, createGzip(), target) : pipeline(pieces, target)
   const part = `${file}.part`
@@ -83,12 +87,23 @@ async function writeWhole(file: string, pieces: AsyncIterable<Uint8Array>): Prom
     // A leftover file would keep its old permissions.
     await rm(part, { force: true })
     await write((bytes) => writeInSteps(part, bytes))
+    if (source.entries === 0) await assertErasesNothing(part, file)
     await rename(part, file)
     await syncUpwards(dirname(file))
   } catch (error) {
     await rm(part, { force: true })
     throw fileFailure(file, error)
   }
+}
+
+/** After a node has lost its data, or if `import` was meant, the file may be the last copy. */
+async function assertErasesNothing(empty: string, file: string): Promise<void> {
+  const former = await stat(file).catch(() => undefined)
+  // An earlier empty export has a size too if it is compressed, or a table.
+  if (!former?.isFile() || former.size <= (await stat(empty)).size) return
+  const why =
+    'there are no entries to export, so it was left as it is; check --url and --key, or remove the file first'
+  throw skerryError('FILE_FAILED', file, why)
 }
 
 /** True for a pipe or device, which a file must not replace. */

@@ -16,6 +16,24 @@ test('without a terminal, an import removes fields only with --yes', async () =>
   expect((await held())[0]).not.toHaveProperty('name')
 })
 
+test.for(['all.ndjson', 'all.ndjson.gz', 'all.csv'])(
+  'an empty export does not replace the entries in %s',
+  async (name) => {
+    const { url, state } = await runningNode()
+    const file = `${scratchDir()}/${name}`
+    const exportAll = () => run(['export', file, '--url', url])
+    expect(await exportAll()).toMatchObject({ code: 0 })
+    expect(await exportAll()).toMatchObject({ code: 0 })
+    await state.set('tasks/1', { done: true })
+    expect(await exportAll()).toMatchObject({ code: 0 })
+    const lastCopy = readFileSync(file)
+    await state.delete('tasks/1')
+    const { code, stderr } = await exportAll()
+    expect([code, stderr]).toEqual([1, expect.stringContaining('no entries to export')])
+    expect(readFileSync(file)).toEqual(lastCopy)
+  },
+)
+
 test('an import does not write unchecked to an entry that keeps changing', async () => {
   const { state, command, held } = await shop()
   beforeBatches(state, () => state.add('articles/1', { left: -1 }))
