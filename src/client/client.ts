@@ -21,6 +21,7 @@ import {
   selectionMistake,
   watchMistake,
 } from '../core/mistakes/arguments.ts'
+import { guardUnawaited } from '../core/mistakes/unawaited.ts'
 import { Connection, retryDelayMs } from './connection.ts'
 import { type Entry, timestampOf } from './entry.ts'
 import { blocksConnection, type ClientError, clientError, errorIn, refuseMistake } from './error.ts'
@@ -251,8 +252,9 @@ export class Client {
    * Reads the entry at a path; null if there is none.
    * @throws ClientError
    */
-  async get<T = unknown>(path: string): Promise<Entry<T> | null> {
-    return ((await this.#read('get', path))[0] ?? null) as Entry<T> | null
+  get<T = unknown>(path: string): Promise<Entry<T> | null> {
+    const reading = this.#read('get', path).then((found) => (found[0] ?? null) as Entry<T> | null)
+    return guardUnawaited(reading, refuseMistake)
   }
 
   /**

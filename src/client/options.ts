@@ -164,6 +164,9 @@ function offlineOptionsOf({
   encryption,
   migrations,
 }: ClientOptions) {
+  // As a name, `null` or an object would make one storage for all nodes and apps.
+  if (typeof offline !== 'boolean' && typeof offline !== 'string')
+    refuse('offline', "use true, false or the storage's name")
   for (const [name, value] of Object.entries({ keep, storage, migrations }))
     if (offline === false && value) refuse(name, 'it needs offline')
   if (storage !== undefined && typeof storage !== 'function')

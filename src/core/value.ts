@@ -63,7 +63,7 @@ export function readValue(pattern: string, text: string): Value {
  * Serializes a value as JSON. Undefined object fields are left out, as by `JSON.stringify`. Any other part that
  * `JSON.stringify` would silently change or drop causes an error.
  * @throws TypeError or RangeError for undefined, a function, a symbol, a BigInt, a non-finite number, a hole in an
- * array, an invalid Date, an Error, a Map, a Set, a Blob, a buffer, a circular reference, or too deep nesting
+ * array, an invalid Date, an Error, a DOM event, a Map, a Set, a Blob, a buffer, a circular reference, or too deep nesting
  */
 export function jsonOf(value: unknown): string {
   if (isPlain(value, PLAIN_DEPTH)) return JSON.stringify(value)
@@ -143,6 +143,8 @@ function faultOfObject(value: object | null): string | undefined {
   if (value instanceof Error || type === 'Error') return 'is an Error; write its message instead'
   if (ArrayBuffer.isView(value) || /^(Blob|File|(Shared)?ArrayBuffer)$/.test(type))
     return `is binary (${type}); store it by files.put, and write its reference`
+  if (type !== 'Object' && 'isTrusted' in value)
+    return `is an event (${type}); write the value that it carries`
   // Built-in objects such as a Map have no fields, so JSON would lose their content.
   const isOpaque = !/^(Object|Number|String|Boolean)$/.test(type) && Object.keys(value).length === 0
   return isOpaque ? `is of the type ${type}, which would be stored as {}` : undefined

@@ -11,9 +11,15 @@ import { TimeSlice } from '../core/time-slice.ts'
 import { isObject, serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
-import { conditionMistake, idMistake, watchMistake, writeMistake } from '../core/mistakes/arguments.ts'
+import {
+  conditionMistake,
+  idMistake,
+  watchMistake,
+  writeMistake,
+} from '../core/mistakes/arguments.ts'
 import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
+import { guardUnawaited } from '../core/mistakes/unawaited.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import type { TextChange } from './feed/feed.ts'
 import { valueOf } from './rules/filters.ts'
@@ -98,7 +104,7 @@ export class ValueState {
    * const theme = (await state.get<Settings>('settings'))?.data.theme
    */
   get<T = unknown>(path: string): Promise<VersionedEntry<T> | null> {
-    return this.#reads.get<T>(path)
+    return guardUnawaited(this.#reads.get<T>(path), refuseMistake)
   }
 
   /**

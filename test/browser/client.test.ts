@@ -7,7 +7,7 @@ import { Scene } from './client-scene.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 33_100
+const MAX_BUNDLE_BYTES = 33_500
 
 test('the client weighs about 33 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
@@ -17,7 +17,7 @@ test('the client weighs about 33 kB, and offline mode is loaded only where it is
 })
 
 test('an app that imports neither actions nor presence does not download them', async () => {
-  expect(await weightOf('src/client/connect.ts')).toBeLessThan(29_300)
+  expect(await weightOf('src/client/connect.ts')).toBeLessThan(29_700)
 })
 
 test('an offline app downloads less than 124 kB, and 150 kB with all optional parts', async () => {

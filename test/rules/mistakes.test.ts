@@ -22,6 +22,11 @@ const TASK = {
   scores: [0, 0],
 }
 const TICK = { items: { 1: { done: true } } }
+/** Has a field of its own, as each event in a browser has. */
+const INPUT = Object.defineProperty(new Event('input'), 'isTrusted', {
+  value: true,
+  enumerable: true,
+})
 const MS = Date.UTC(2026, 0)
 
 const INTERFACES = ['client', 'offline', 'state', 'rest', 'command'] as const
@@ -98,6 +103,8 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'an operator': ['RRRRR', 'patch', PATH, { price: { net: { $inc: 1 } } }],
   'harmless keys': ['+++++', 'patch', PATH, { 'a.b': 1, $schema: 1, price: { 1: {} } }],
   'an invalid Date': ['RRR..', 'patch', PATH, { price: { net: new Date(NaN) } }],
+  'an event in the place of its value': ['RRR..', 'patch', PATH, { status: INPUT }],
+  'a field that events have too': ['+++++', 'patch', PATH, { isTrusted: true }],
   'a valid Date': ['+++..', 'patch', PATH, { due: new Date(MS) }],
   'merge in a set': ['RRRR.', 'set', PATH, { status: 'a' }, { merge: true }],
   'ifNotExists over an entry': ['RRRR.', 'set', PATH, {}, { ifNotExists: true }],
@@ -440,6 +447,21 @@ test('an entry that is stored under an undefined id can be read, patched and del
     await api.delete('tasks/undefined')
     expect(await node.state.keys()).toEqual([])
   }
+})
+
+test('a get that is not awaited does not pass for an entry without data', async () => {
+  const node = await filledNode()
+  for (const api of [node.state, connected(node.url), connected(node.url, { offline: true })]) {
+    const task = api.get(PATH)
+    // @ts-expect-error -- only JavaScript allows this
+    expect(() => ({ ...task.data, done: true }) as object).toThrow('await it')
+    expect((await task)?.data).toEqual(TASK)
+  }
+})
+
+test.each([{ keep: [GLOB] }, null, 0])('offline: %j is refused', async (offline) => {
+  const { url } = await runningNode()
+  expect(() => connected(url, { offline } as never)).toThrow("option 'offline'")
 })
 
 test('filters that only check, or return the data, pass', async () => {
