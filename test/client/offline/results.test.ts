@@ -175,3 +175,25 @@ test('a client of 0.8.0 calls an action that has a result', async () => {
   await client.close()
   expect(await node.state.keys('invoices/*')).toHaveLength(1)
 })
+
+test('an app of 0.8.0 on the same storage takes no result for a conflict, and dismisses none', async () => {
+  const node = await open()
+  // Only a user who may read the call would be shown a conflict at its path.
+  const token = tokenOf('bob')
+  const device = tablet({ token, keep })
+  const line = await lineTo(node)
+  const offline = await device.visit(line)
+  line.cut()
+  await expect.poll(() => offline.sync.state.online).toBe(false)
+  const { path } = await runAction(offline, 'issue/*', issue, {})
+  await (await device.visit(node)).close()
+
+  const { directory } = device
+  const old = released.connect(node.url, { token, keep, WebSocket, offline: 'app', directory })
+  onTestFinished(async () => void (await old.close()))
+  await old.sync.caughtUp()
+  expect(old.sync.state.conflicts).toEqual([])
+  await old.sync.dismiss('**', 'conflicts')
+  await old.close()
+  expect((await device.visit(node)).sync.state.results).toEqual([{ path, result: { number: 1 } }])
+})

@@ -1,6 +1,6 @@
 import { bytesIn } from '../../writes.ts'
 import { isFull } from '../error.ts'
-import type { ConflictRow } from '../storage/schema.ts'
+import type { NoticeRow } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 
 /** Limits on the reports that wait to be dismissed. The newest stay. */
@@ -11,23 +11,23 @@ const MAX_BYTES = 1024 * 1024
 export class ConflictStore {
   readonly #storage: Storage
   /** The reports for which the device has no room. They last until a reload. */
-  #unsaved: readonly ConflictRow[] = []
+  #unsaved: readonly NoticeRow[] = []
 
   constructor(storage: Storage) {
     this.#storage = storage
   }
 
   /** Adds the unsaved reports to the stored ones, oldest first. */
-  withUnsaved(stored: readonly ConflictRow[]): ConflictRow[] {
+  withUnsaved(stored: readonly NoticeRow[]): NoticeRow[] {
     return newestOf([...stored, ...this.#unsaved])
   }
 
-  async all(): Promise<ConflictRow[]> {
+  async all(): Promise<NoticeRow[]> {
     return this.withUnsaved(await this.#stored())
   }
 
   /** Evicts nothing. If the storage fails, the reports stay in memory. */
-  async add(rows: readonly ConflictRow[]): Promise<void> {
+  async add(rows: readonly NoticeRow[]): Promise<void> {
     if (rows.length === 0) return
     try {
       await this.#storage.changeIfRoom(['record'], async ({ conflicts }) => {
@@ -43,7 +43,7 @@ export class ConflictStore {
   }
 
   /** Resolves to false if no report was chosen. */
-  async remove(isChosen: (row: ConflictRow) => boolean): Promise<boolean> {
+  async remove(isChosen: (row: NoticeRow) => boolean): Promise<boolean> {
     const keys = new Set((await this.all()).filter(isChosen).map(({ key }) => key))
     if (keys.size === 0) return false
     await this.#storage.change(['record'], async ({ conflicts }) => {
@@ -65,24 +65,30 @@ export class ConflictStore {
     return true
   }
 
-  #stored(): Promise<ConflictRow[]> {
+  #stored(): Promise<NoticeRow[]> {
     return this.#storage.read(['record'], ({ conflicts }) => conflicts.all())
   }
 }
 
 /** Applies the limits to conflicts and to results, so that neither crowds the other out. */
-function newestOf(rows: readonly ConflictRow[]): ConflictRow[] {
+function newestOf(rows: readonly NoticeRow[]): NoticeRow[] {
   return [false, true].flatMap((areResults) =>
-    limitRows(rows.filter(({ isResult = false }) => isResult === areResults)),
+    limitRows(rows.filter((row) => 'result' in row === areResults)),
   )
 }
 
 /** Of two reports of one write, keeps the fuller: that of a repeated delivery has only the path. */
-function limitRows(rows: readonly ConflictRow[]): ConflictRow[] {
-  const byKey = new Map<string, ConflictRow>()
-  for (const row of rows)
-    if (row.conflict.length > (byKey.get(row.key)?.conflict.length ?? 0)) byKey.set(row.key, row)
+function limitRows(rows: readonly NoticeRow[]): NoticeRow[] {
+  const byKey = new Map<string, NoticeRow>()
+  for (const row of rows) {
+    const other = byKey.get(row.key)
+    if (!other || countBytes(row) > countBytes(other)) byKey.set(row.key, row)
+  }
   const sorted = [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1)).slice(-MAX_REPORTS)
   let room = MAX_BYTES
-  return sorted.slice(sorted.findLastIndex(({ conflict }) => (room -= bytesIn(conflict)) < 0) + 1)
+  return sorted.slice(sorted.findLastIndex((row) => (room -= countBytes(row)) < 0) + 1)
+}
+
+function countBytes(row: NoticeRow): number {
+  return bytesIn('result' in row ? row.result : row.conflict)
 }

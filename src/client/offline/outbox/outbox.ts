@@ -19,7 +19,7 @@ import type {
 import { deviceError } from '../device-error.ts'
 import { isReused, storageError } from '../error.ts'
 import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
-import type { ClientRecord, ConflictRow } from '../storage/schema.ts'
+import type { ClientRecord, NoticeRow, ResultRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, type QueuedDraft, timestamped, withSeen } from './draft.ts'
@@ -69,7 +69,7 @@ interface Contents {
   readonly writes: readonly PendingWrite[]
   readonly refused: readonly RefusedWrite[]
   readonly overruled: readonly OverruledWrite[]
-  readonly conflicts: readonly ConflictRow[]
+  readonly conflicts: readonly NoticeRow[]
   /** The number of pending writes in temporary storages. */
   readonly unmoved: number
 }
@@ -150,8 +150,8 @@ export class Outbox {
     this.#broadcast?.addEventListener('message', ({ data }) => {
       if (data === 'erased') this.#store.storage.mayBeErased = true
       if (Array.isArray(data))
-        for (const { path, conflict } of data as ConflictRow[])
-          if (this.#awaited.has(path)) this.#awaited.set(path, conflict)
+        for (const { path, result } of data as ResultRow[])
+          if (this.#awaited.has(path)) this.#awaited.set(path, result)
       this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.followOtherTab())
     })
     await this.refresh()
@@ -176,7 +176,7 @@ export class Outbox {
     return this.#contents.refused
   }
 
-  get conflicts(): readonly ConflictRow[] {
+  get conflicts(): readonly NoticeRow[] {
     return this.#contents.conflicts
   }
 
@@ -245,10 +245,10 @@ export class Outbox {
 
   /** Takes the result of a call that another tab has delivered. Its app may have dismissed the stored copy already. */
   async #takeResult(callPath: string): Promise<string | undefined> {
-    const isOwn = ({ path, isResult }: ConflictRow) => isResult === true && path === callPath
+    const isOwn = (row: NoticeRow): row is ResultRow => 'result' in row && row.path === callPath
     const row = (await this.#store.conflicts.all()).find(isOwn)
     if (row) await this.removeConflicts(isOwn).catch((error: unknown) => this.#report(error))
-    return row?.conflict ?? this.#awaited.get(callPath)
+    return row?.result ?? this.#awaited.get(callPath)
   }
 
   /** Handles a new connection: corrects the client's clock by the server's, and starts sending queued writes. */
@@ -387,7 +387,7 @@ export class Outbox {
       throw deviceError('RETRY_PENDING')
   }
 
-  async removeConflicts(isChosen: (row: ConflictRow) => boolean): Promise<void> {
+  async removeConflicts(isChosen: (row: NoticeRow) => boolean): Promise<void> {
     const isRemoved = await this.#store.conflicts.remove(isChosen)
     // Another tab may have removed them first.
     if (this.conflicts.some(isChosen)) await this.refresh()
@@ -568,11 +568,12 @@ export class Outbox {
       changes.refused && copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) })
     const reports = changes.conflicts && {
       conflicts: conflicts
-        .filter(({ isResult }) => !isResult)
+        .filter((row) => 'conflict' in row)
         .map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
       results: conflicts
-        .filter(({ isResult, path }) => isResult && !this.#awaited.has(path))
-        .map(({ path, conflict }) => ({ path, result: JSON.parse(conflict) as unknown })),
+        .filter((row) => 'result' in row)
+        .filter(({ path }) => !this.#awaited.has(path))
+        .map(({ path, result }) => ({ path, result: JSON.parse(result) as unknown })),
     }
     this.#host.status.change({ pending: this.pending, ...lists, ...reports, ready: true })
     this.#host.changed(change ?? { all: shownOf(this.#contents) })

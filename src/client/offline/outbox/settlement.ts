@@ -4,7 +4,7 @@ import type { OverruledWrite, PendingWrite, RefusedWrite, WriteOutcome } from '.
 import { refusalOf } from '../error.ts'
 import type { WriteResult } from '../node-requests.ts'
 import { partsOf } from '../parts.ts'
-import { type ConflictRow, keyOf } from '../storage/schema.ts'
+import { type ConflictRow, keyOf, type ResultRow } from '../storage/schema.ts'
 
 /** The outcomes of the writes in one delivery. */
 export interface Settlement {
@@ -85,10 +85,10 @@ export function conflictsIn(
 }
 
 /** Makes the row in which the result of a call waits for the app. */
-export function createResultRow(call: PendingWrite, returned: string): ConflictRow {
+export function createResultRow(call: PendingWrite, result: string): ResultRow {
   const { path, stamp, setBack = 0n } = call
-  const key = `conflict ${keyOf({ stamp: stamp + setBack })}`
-  return { key, path: unmarked(path) ?? path, conflict: returned, isDelete: false, isResult: true }
+  const key = `result ${keyOf({ stamp: stamp + setBack })}`
+  return { key, path: unmarked(path) ?? path, result }
 }
 
 function isTransient({ status, code }: ClientError): boolean {

@@ -4,20 +4,20 @@ import type { Requester } from '../node-requests.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { asHidden } from '../replica/intake.ts'
 import { areCovered } from '../replica/table.ts'
-import type { ConflictRow } from '../storage/schema.ts'
+import type { NoticeRow } from '../storage/schema.ts'
 
 /**
  * Removes those of the reports whose entries the user may no longer read. Under a row-level permission, only the node
  * can tell, and a deleted entry looks like a hidden one.
  */
 export async function removeHiddenConflicts(
-  rows: readonly ConflictRow[],
+  rows: readonly NoticeRow[],
   { rights, conditional = [] }: Hello,
   outbox: Outbox,
   node: Requester,
 ): Promise<void> {
   // A result belongs to its caller, who need not be able to read the call.
-  const reports = rows.filter(({ isResult }) => !isResult)
+  const reports = rows.filter((row) => 'conflict' in row)
   const paths = [...new Set(reports.map(({ path }) => path))]
   const remove = async (hidden: readonly string[]) => {
     const keys = new Set(reports.filter(({ path }) => hidden.includes(path)).map(({ key }) => key))

@@ -33,7 +33,7 @@ import { Replica } from '../replica/replica.ts'
 import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
 import { Positions } from '../storage/positions.ts'
 import type { Quota } from '../storage/quota.ts'
-import type { ConflictRow, KeptTarget } from '../storage/schema.ts'
+import type { KeptTarget, NoticeRow } from '../storage/schema.ts'
 import { removeHiddenConflicts } from './hidden-conflicts.ts'
 import type { Move } from './reserved-work.ts'
 import type { UserStorage } from './user-storage.ts'
@@ -145,7 +145,9 @@ export class UserSession {
           return
         // The entry may have become hidden. After the device's own delete it is bound to be missing.
         this.#checkReadable(
-          this.outbox.conflicts.filter((row) => row.path === path && !row.isDelete),
+          this.outbox.conflicts.filter(
+            (row) => row.path === path && 'conflict' in row && !row.isDelete,
+          ),
         )
       },
     })
@@ -401,7 +403,7 @@ export class UserSession {
     })
   }
 
-  #checkReadable(reports: readonly ConflictRow[]): void {
+  #checkReadable(reports: readonly NoticeRow[]): void {
     const hello = this.#hello
     if (!hello || reports.length === 0) return
     removeHiddenConflicts(reports, hello, this.outbox, this.#host).catch((error: unknown) => {
@@ -447,8 +449,9 @@ export class UserSession {
     if (!only || only === 'refused' || only === 'files') await this.files[what](pattern)
     if (what === 'dismiss' && (!only || only === 'conflicts' || only === 'results'))
       await this.outbox.removeConflicts(
-        ({ path, isResult }) =>
-          matches(pattern, path) && (!only || only === (isResult ? 'results' : 'conflicts')),
+        (row) =>
+          matches(pattern, row.path) &&
+          (!only || only === ('result' in row ? 'results' : 'conflicts')),
       )
   }
 

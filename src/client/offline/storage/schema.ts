@@ -145,9 +145,19 @@ export interface ConflictRow {
   /** The node's report, as JSON text. */
   readonly conflict: string
   readonly isDelete: boolean
-  /** Set if the row has the result of the call at `path` in place of a report. */
-  readonly isResult?: true
 }
+
+/** The result of the call at `path`. It has no field `conflict`, by which tabs of 0.8.0 would list it as one. */
+export interface ResultRow {
+  /** `result STAMP`, by the first timestamp of the call. */
+  readonly key: string
+  readonly path: string
+  /** JSON text. */
+  readonly result: string
+}
+
+/** What a node has told of a delivered write. It stays until the app dismisses it. */
+export type NoticeRow = ConflictRow | ResultRow
 
 /** A version that a lone node has lost. */
 export interface SetAsideRow {
@@ -319,15 +329,17 @@ export type CopyRow =
 
 type KeyOf<Row> = Row extends { key: infer Key extends string | number } ? Key : string
 
+type FieldOf<Row> = Row extends unknown ? keyof Row & string : never
+
 /** The rows of one kind in a transaction. Reads may not see the transaction's own writes. */
 export class Rows<Row extends object> {
   readonly #table: Table
-  readonly #field: string | undefined
+  readonly #fields: readonly string[]
 
-  /** @param field a field unique to this kind of row, if the table stores several kinds */
-  constructor(table: Table, field?: keyof Row & string) {
+  /** @param fields for each kind of these rows a field unique to it, if the table stores other kinds too */
+  constructor(table: Table, ...fields: FieldOf<Row>[]) {
     this.#table = table
-    this.#field = field
+    this.#fields = fields
   }
 
   get(key: KeyOf<Row>): Promise<Row | undefined> {
@@ -336,8 +348,8 @@ export class Rows<Row extends object> {
 
   async all(): Promise<Row[]> {
     const rows = (await this.#table.all()) as Row[]
-    const field = this.#field
-    return field === undefined ? rows : rows.filter((row) => field in row)
+    const fields = this.#fields
+    return fields.length === 0 ? rows : rows.filter((row) => fields.some((field) => field in row))
   }
 
   put(row: Row): void {
@@ -365,7 +377,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     client: new ClientRows(record, 'mark'),
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
-    conflicts: new Rows<ConflictRow>(record, 'conflict'),
+    conflicts: new Rows<NoticeRow>(record, 'conflict', 'result'),
     setAside: new Rows<SetAsideRow>(record, 'lost'),
     seals: new Rows<SealRow>(record, 'seal'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
