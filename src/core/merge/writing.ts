@@ -87,6 +87,8 @@ export interface ClientWrite extends Timestamped {
   readonly isMissing: boolean
   /** True if a write filter or a schema must see an addition, which therefore can't wait here for its entry. */
   readonly isFiltered: boolean
+  /** True if no peer can bring an entry that is missing here. */
+  readonly isAtOnlyNode: boolean
   /** True if this node may have evicted the entry, with its own earlier additions. */
   readonly mayBeEvicted: boolean
   /** Applies the write and the filters to the entry, or to other data. Null is a delete, and undefined a refusal. */
@@ -216,7 +218,9 @@ export class EntryWriter {
     if (range) return [[range.first, range.last].includes(write.stamp) ? 'known' : 'overruled']
     if (amounts && this.#entry.data === null && write.isMissing) {
       const outcome = whole.stamp === 0n ? 'written' : 'overruled'
-      const mayWait = !write.isFiltered && version.fields.size <= MAX_CHANGED_FIELDS
+      // A revert can bring back a deleted entry. One that never was would leave the addition unseen, as a success.
+      const mayCome = outcome === 'overruled' || !write.isAtOnlyNode
+      const mayWait = mayCome && !write.isFiltered && version.fields.size <= MAX_CHANGED_FIELDS
       const waiting = mayWait ? this.#waiting(version, amounts, editor) : undefined
       // A tally stands for all earlier additions of its source, so at the leader it would replace the evicted ones.
       if (waiting && !(write.mayBeEvicted && talliesIn(versionIn(waiting).pages).length > 0))

@@ -158,6 +158,7 @@ class LiveSocket {
   readonly #rooms = new Map<number, RoomChannel>()
   /** The client's IP address. It is saved here, since a closed socket no longer reports it. */
   readonly #remote: string | undefined
+  readonly #isAlone: boolean
   readonly #connection: Connection
   /** The status of replication from this node's leader, as last sent to this client in JSON. */
   #sentLeader: string | undefined
@@ -195,6 +196,7 @@ class LiveSocket {
       this.#applyBackpressure()
     })
     const alone = context.isAlone()
+    this.#isAlone = alone
     const position = alone && context.store.durable ? context.devices.recovery.position : undefined
     this.#device = context.devices.opened({
       principal: peer.principal,
@@ -342,6 +344,7 @@ class LiveSocket {
       capacity,
       room,
       connection,
+      isAlone: this.#isAlone,
       protect,
       onDelivered,
     })

@@ -30,6 +30,8 @@ export interface ClientWrite extends ReceivedWrite {
   returned?: string | undefined
   /** True to have an addition to a missing entry wait on the client. */
   needsEntry?: boolean
+  /** See `isAtOnlyNode` of the store's `Delivery`. */
+  isAtOnlyNode?: boolean
   /** See `lateIn` of the store's `Delivery`. */
   lateIn?: string
 }

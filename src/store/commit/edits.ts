@@ -233,6 +233,7 @@ function mergedAt(
     outbox,
     isMissing: seen === undefined,
     isFiltered: delivery.isFiltered === true,
+    isAtOnlyNode: delivery.isAtOnlyNode === true,
     mayBeEvicted: delivery.mayBeEvicted === true,
     decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
     wholeEntry: (data) => versionOf(path, first, data, { ...hand, stamp }),
