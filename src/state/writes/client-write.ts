@@ -63,8 +63,7 @@ export class WaitingError extends SkerryError {
 export function withCause(error: SkerryError, { needsEntry }: ClientWrite): SkerryError {
   const { code, status, message } = error
   if (!needsEntry || code !== 'SKERRY_NOT_FOUND') return error
-  const cause =
-    "the node has lost entries, so the addition waits for 'skerry recover --devices' (with --drop after a deliberate reset)"
+  const cause = "the node has lost entries, so the addition waits for 'skerry recover --devices'"
   return new SkerryError(code, status, `${message}; ${cause}`)
 }
 

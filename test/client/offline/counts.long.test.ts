@@ -29,7 +29,7 @@ test.each([false, true])(
     await expect.poll(async () => (await state.get(PATH))?.data).toEqual({ left: 6, sold: 0.1 })
     expect((await client.get(PATH))?.data).toEqual({ left: 6, sold: 0.1 })
     const missing = await client.add('stock/none', SALE).catch((error: unknown) => error)
-    expect(missing).toMatchObject(offline ? { outcome: 'written' } : { code: 'SKERRY_NOT_FOUND' })
+    expect(missing).toMatchObject({ code: 'SKERRY_NOT_FOUND' })
   },
 )
 

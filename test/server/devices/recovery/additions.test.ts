@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { emptied } from './scene.ts'
 
-test('an addition that waits for a recovery says so, and a drop ends its wait', async () => {
+test('an addition that waits for a recovery says so, until the copies are dropped', async () => {
   const { node, device } = await emptied({}, { n: 1 })
   const client = await device.visit(node)
   await expect(client.add('notes/1', { n: 1 })).rejects.toMatchObject({ held: true })
@@ -16,6 +16,8 @@ test('an addition that waits for a recovery says so, and a drop ends its wait', 
   await expect.poll(() => client.sync.state.refused).toMatchObject([{ error }, { error }])
   await node.recover('--drop')
   const { sync } = await device.visit(node)
-  // Only the call that has failed still needs its user.
-  expect(sync.state).toMatchObject({ pending: 0, refused: [{ held: true }] })
+  expect(sync.state).toMatchObject({
+    pending: 0,
+    refused: [{ held: true }, { error: { message: "nothing is stored at 'notes/1'" } }],
+  })
 })
