@@ -21,8 +21,10 @@ addEventListener('hashchange', saveInvitation)
 
 /** An invitation belongs to the first user who is signed in with it, and does not pass to the next. */
 function bindInvitation() {
-  const { status, user } = account.state
-  if (localStorage.invitation && status === 'signed-in') localStorage.invitee ??= user.id
+  const { state } = account
+  const user = state.status === 'expired' ? state.formerUser : state.user
+  if (localStorage.invitation && state.status === 'signed-in')
+    localStorage.invitee ??= state.user.id
   if (localStorage.invitee && localStorage.invitee !== user?.id) forgetInvitation()
 }
 account.subscribe(bindInvitation)

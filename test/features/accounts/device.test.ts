@@ -146,17 +146,20 @@ test('the next user gets another client, and the writes of an ended session wait
   await expect.poll(async () => (await app.node.state.get(device.path))?.data).toBe('rain')
 })
 
-test("after Better Auth's own sign-out there is no client, also offline, and signOut still erases", async () => {
+test("after Better Auth's own sign-out there is no user or client, also offline, and signOut still erases", async () => {
   const device = await deviceAt(await started())
   const client = device.client()
   await device.ada.must('sign-out', {})
   await device.until('expired')
-  const expired = { status: 'expired', user: { id: device.ada.id }, client: undefined }
-  expect(device.account.state).toMatchObject(expired)
+  const expired = {
+    status: 'expired',
+    formerUser: expect.objectContaining({ id: device.ada.id }) as unknown,
+  }
+  expect(device.account.state).toEqual(expired)
   await expect(client.get(device.path)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_CLOSED' })
   device.line.cut()
   await device.reload()
-  expect(device.account.state).toMatchObject(expired)
+  expect(device.account.state).toEqual(expired)
   expect([await device.account.signOut(refusal()), device.hasDiary()]).toEqual([false, true])
   expect([await device.account.signOut(() => true), device.hasDiary()]).toEqual([true, false])
 })
@@ -183,6 +186,7 @@ test('a sign-out asks a guest, who keeps their client when the session has ended
   await device.ada.must('sign-out', {})
   await device.until('expired')
   expect(device.client()).toBe(client)
+  expect(device.account.state.user?.isGuest).toBe(true)
 
   // Release 0.8.0 has not saved who is a guest.
   for (const [key, text] of device.saved) device.saved.set(key, text.replace(',"isGuest":true', ''))

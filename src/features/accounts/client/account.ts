@@ -22,7 +22,9 @@ export interface AccountUser {
  * - `signed-out`: show the sign-in
  * - `signed-in`: show the app; this lasts while the device is offline
  * - `expired`: the session has ended, so ask for a sign-in. The data stays on the device for it. Only a guest keeps
- *   their `client`.
+ *   their `user` and `client`.
+ *
+ * There is a `user` exactly if there is a `client`, so a page may check either.
  */
 export type AccountState<C = Client> =
   | {
@@ -31,7 +33,14 @@ export type AccountState<C = Client> =
       readonly client?: undefined
     }
   | { readonly status: 'signed-in'; readonly user: AccountUser; readonly client: C }
-  | { readonly status: 'expired'; readonly user: AccountUser; readonly client: C | undefined }
+  | ({
+      readonly status: 'expired'
+      /** The user whose session has ended. */
+      readonly formerUser: AccountUser
+    } & (
+      | { readonly user: AccountUser; readonly client: C }
+      | { readonly user?: undefined; readonly client?: undefined }
+    ))
 
 /**
  * - `guest`: the user can't sign in again, and so loses all their data
@@ -300,7 +309,7 @@ export class Account<C extends UserClient = Client> {
     if (saved?.user) this.#opened ??= this.#open(saved)
     const opened = this.#opened
     const state: AccountState<C> = opened ? describe(opened) : { status: 'signed-out' }
-    const textOf = (one: AccountState<C>) => JSON.stringify([one.status, one.user])
+    const textOf = (one: AccountState<C>) => JSON.stringify({ ...one, client: undefined })
     if (state.client === before.client && textOf(state) === textOf(before)) return
     notify(this.#listeners, (this.#state = state))
   }
@@ -365,7 +374,8 @@ function isHidden({ isExpired, user }: SignedIn): boolean {
 function describe<C>({ saved, client }: Opened<C>): AccountState<C> {
   const { user } = saved
   if (!saved.isExpired) return { status: 'signed-in', user, client }
-  return { status: 'expired', user, client: isHidden(saved) ? undefined : client }
+  const expired = { status: 'expired', formerUser: user } as const
+  return isHidden(saved) ? expired : { ...expired, user, client }
 }
 
 function hasUnsent({ pending, refused, files, setAside = 0 }: SyncState): boolean {
