@@ -1,5 +1,17 @@
 import { excerpt } from './excerpt.ts'
 
+/** A route that names no access, or a conditional permission. Its `field` is empty if the `where` has failed. */
+type Denial = 'route' | { readonly field: string }
+
+function adviseOn(cause: Denial | undefined): string {
+  if (cause === undefined) return 'use a token that has it'
+  if (cause === 'route')
+    return "a route without config.access needs it, so name there who may call this one, such as 'identity' for every caller"
+  return cause.field
+    ? `the 'fields' of the permission don't include '${excerpt(cause.field)}'; leave it out of the patch`
+    : "the entry must meet the 'where' of a permission before and after the write, and a permission with 'fields' allows only patches of those"
+}
+
 export const serverErrors = {
   METHOD_NOT_ALLOWED: {
     status: 405,
@@ -42,18 +54,8 @@ export const serverErrors = {
   },
   FORBIDDEN: {
     status: 403,
-    message: (
-      name: string,
-      verb: string,
-      pattern: string,
-      conditional?: boolean | { field: string },
-    ) =>
-      `'${excerpt(name)}' lacks the permission '${verb}' on '${excerpt(pattern)}'; ` +
-      (typeof conditional === 'object' && conditional.field
-        ? `the 'fields' of the permission don't include '${excerpt(conditional.field)}'; leave it out of the patch`
-        : conditional
-          ? "the entry must meet the 'where' of a permission before and after the write, and a permission with 'fields' allows only patches of those"
-          : 'use a token that has it'),
+    message: (name: string, verb: string, pattern: string, cause?: Denial) =>
+      `'${excerpt(name)}' lacks the permission '${verb}' on '${excerpt(pattern)}'; ${adviseOn(cause)}`,
   },
   SIGN_IN_REFUSED: {
     status: 401,

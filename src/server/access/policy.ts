@@ -39,22 +39,36 @@ const NAMED_ACCESS: readonly string[] = ['nothing', 'identity', 'within']
 /** Makes every route added later check its access before the body is read. One that names none is for operators. */
 export function enforceAccess(app: FastifyInstance): void {
   app.addHook('onRoute', (route) => {
-    const access = route.config?.access ?? (route.config?.open === true ? 'nothing' : OPERATORS)
+    const named = route.config?.access ?? (route.config?.open === true ? 'nothing' : undefined)
+    const access = named ?? OPERATORS
     if (typeof access === 'string' && !NAMED_ACCESS.includes(access)) {
       const why = "it must be 'identity', or a list such as [['read', 'tasks/*']]"
       throw skerryError('OPTION_INVALID', `config.access of ${route.url}`, access, why)
     }
     route.config = { ...route.config, access }
     if (typeof access === 'string') return
+    const isForgotten = named === undefined && !route.url.startsWith('/_skerry/')
     const demandsOf = typeof access === 'function' ? access : () => access
     const ask = (request: FastifyRequest, _reply: unknown, done: () => void): void => {
       const { principal } = request
+      if (isForgotten) assertOperator(principal)
       // A fast path for nodes without authentication.
-      if (principal !== EVERYONE) assertAll(principal, demandsOf(request))
+      else if (principal !== EVERYONE) assertAll(principal, demandsOf(request))
       done()
     }
     route.onRequest = [...[route.onRequest ?? []].flat(), ask]
   })
+}
+
+/**
+ * Guards a program's route that names no access. The usual advice would have its author give `admin` to the app.
+ * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
+ */
+function assertOperator(principal: Principal): void {
+  if (principal.may('admin', EVERYTHING)) return
+  if (principal.anonymous)
+    throw skerryError('UNAUTHENTICATED', "a route without config.access needs 'admin'")
+  throw skerryError('FORBIDDEN', principal.name, 'admin', EVERYTHING, 'route')
 }
 
 /**

@@ -35,6 +35,15 @@ test.each<[object, number[]]>([
   }
 })
 
+test("the refusal by a program's route without access names that cause", async () => {
+  const { app } = await createNode()
+  app.get('/_mine', async () => 'salaries')
+  const headers = { authorization: `Bearer ${tokenFor('till')}` }
+  expect((await app.inject({ url: '/_mine', headers })).body).toContain('without config.access')
+  expect((await app.inject({ url: '/_mine' })).body).toContain('without config.access')
+  expect((await app.inject({ url: '/_skerry/webhooks', headers })).body).toContain('use a token')
+})
+
 test('a route whose access is an unknown word is refused', async () => {
   const { app } = await createNode()
   const config = { access: 'admin' as Access }
