@@ -193,6 +193,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       start: () => this.#retention?.start ?? '',
       stuck: (name, key, error) => this.emit('consumerStuck', name, key, error),
       duplicate: (name, peer) => this.emit('consumerDuplicate', name, peer),
+      waiting: (name, owner) => this.emit('consumerWaiting', name, owner),
       replay: (name, key) => this.emit('consumerReplay', name, key),
       slowClose: (name) => this.emit('consumerSlowClose', name),
       deadLettered: (name, key, error) => this.emit('consumerDeadLetter', name, key, error),

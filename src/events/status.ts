@@ -22,8 +22,10 @@ export interface CoordinatorEvents {
   consumerStuck: [consumer: string, key: string, error: unknown]
   /** Emitted when retention has dropped events that a consumer had not handled, or at that consumer's next start. */
   consumerMissed: [consumer: string, events: number]
-  /** Emitted when a peer is found to run a consumer of the same name. Both handle every event. */
+  /** Emitted when a peer is found to run a consumer of the same name. */
   consumerDuplicate: [consumer: string, peer: string]
+  /** Emitted when an unshared consumer leaves the events to that of its name on another member. */
+  consumerWaiting: [consumer: string, owner: string]
   /** Emitted when a consumer without saved progress or `from` starts at an old event, as it does on a new disk. */
   consumerReplay: [consumer: string, key: string]
   /** Emitted when a consumer's `close()` has waited 30 s for its handler. It keeps waiting. */

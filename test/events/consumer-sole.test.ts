@@ -7,7 +7,7 @@ import { FAST, pair, skerry } from './consumer-pair.ts'
 const awaitedBy = ({ events }: Server) => events.consumers[0]?.waiting?.node
 
 test('of two members that start an unshared consumer at once, one handles the events', async () => {
-  const { a, b } = await pair()
+  const { a, b, count } = await pair()
   const onA = vi.fn()
   const onB = vi.fn()
   b.events.consume('billing', onB, FAST)
@@ -16,6 +16,8 @@ test('of two members that start an unshared consumer at once, one handles the ev
   await b.events.put(generateKey(), 2)
   await until(() => onA.mock.calls.length === 2)
   expect(onB).not.toHaveBeenCalled()
+  await until(() => count('that name on a.') > 0)
+  expect(count('handles no events on this node')).toBe(1)
   const { code, stdout } = await skerry(a, 'status --check')
   expect([code, stdout]).toEqual([1, expect.stringContaining("'billing' on b handles no events")])
 })

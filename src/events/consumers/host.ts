@@ -39,6 +39,7 @@ export interface ConsumerHost {
   stuck(name: string, key: string, error: unknown): void
   missed(name: string, events: number): void
   duplicate(name: string, peer: string): void
+  waiting(name: string, owner: string): void
   replay(name: string, key: string): void
   slowClose?(name: string): void
   deadLettered(name: string, key: string, error: unknown): void

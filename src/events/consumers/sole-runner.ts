@@ -5,6 +5,8 @@ import type { ConsumerHost } from './host.ts'
 import { hasNotes } from './notes.ts'
 import { progressKeys } from './unread.ts'
 
+type Host = Pick<ConsumerHost, 'id' | 'records' | 'peers' | 'waiting'>
+
 /** Another member's consumer of the same name. */
 interface Rival extends Pick<ConsumerStatus, 'waiting' | 'shared'> {
   readonly isRunning: boolean
@@ -35,13 +37,14 @@ function describeWaiting(node: string | undefined): Pick<ConsumerStatus, 'waitin
  * - A waiting consumer does not take over from a member that stops, since it would repeat what that one has handled.
  */
 export class SoleRunner {
-  readonly #host: Pick<ConsumerHost, 'id' | 'records' | 'peers'>
+  readonly #host: Host
   readonly #name: string
   readonly #rivals = new Map<string, Rival>()
   /** The member that this one waits for. Empty before the first decision, and undefined while it handles events. */
   #awaited: string | undefined
+  #reported: string | undefined
 
-  constructor(host: Pick<ConsumerHost, 'id' | 'records' | 'peers'>, name: string) {
+  constructor(host: Host, name: string) {
     const { records } = host
     this.#host = host
     this.#name = name
@@ -76,8 +79,17 @@ export class SoleRunner {
   /** Resolves to true if this member may handle events. Call it after a read that has asked the peers. */
   async decide(): Promise<boolean> {
     this.#awaited = this.#findWinner()
+    this.#report()
     await this.save()
     return this.#awaited === undefined
+  }
+
+  /** A wait for a rival that has yet to decide is not reported, since it ends by itself. */
+  #report(): void {
+    const awaited = this.#awaited
+    const owner = awaited && !this.#rivals.get(awaited)!.waiting ? awaited : undefined
+    if (owner !== undefined && owner !== this.#reported) this.#host.waiting(this.#name, owner)
+    this.#reported = owner
   }
 
   #findWinner(): string | undefined {

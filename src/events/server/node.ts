@@ -97,6 +97,12 @@ export class EventNode {
     this.coordinator.on('consumerMissed', (consumer, events) => {
       logger.error({ consumer, events }, 'events expired before a consumer had read them')
     })
+    this.coordinator.on('consumerWaiting', (consumer, owner) => {
+      const message =
+        `the consumer '${consumer}' handles no events on this node, since it would repeat those of the consumer of that name on ${owner}. ` +
+        'Run it there only, or share it, or set perNode: true if each member must handle all events'
+      warnOperator(logger, { consumer, owner }, message)
+    })
     this.coordinator.on('consumerReplay', (consumer, key) => {
       const message =
         `the consumer '${consumer}' has no saved progress on this node, and starts at the oldest event, ${key}. ` +
