@@ -1,4 +1,4 @@
-import { excerpt, naming } from './excerpt.ts'
+import { excerpt, naming, quoted } from './excerpt.ts'
 
 export const stateErrors = {
   PATH_INVALID: {
@@ -43,12 +43,13 @@ export const stateErrors = {
     status: 400,
     message: (field: string, glob: string) =>
       `no entry of '${excerpt(glob)}' has '${excerpt(field)}', so the condition matches all entries; ` +
-      'nothing was deleted. Check its spelling, or name it with exists too, to delete entries that lack it',
+      'nothing was deleted. Check its spelling. If all entries may lack it, write ' +
+      `{"$or":[{${quoted(field)}:{"exists":false}},YOUR_CONDITION]}`,
   },
   RANGE_INVALID: {
     status: 400,
     message: (name: string, value: unknown, why: string) =>
-      `'${name}' of a list can't be ${excerpt(String(value))}: ${why}`,
+      `'${name}' of a list can't be ${excerpt(String(value)) || 'empty'}: ${why}`,
   },
   BATCH_INVALID: {
     status: 400,

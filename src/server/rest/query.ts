@@ -1,4 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
+import { excerpt } from '../../core/errors/excerpt.ts'
 import { findUnknown } from '../../core/mistakes/narrowing.ts'
 import type { CountQuery } from '../../core/query/options.ts'
 import { invalidRange, searchOf, whereOf } from '../../core/query/words.ts'
@@ -42,9 +43,9 @@ export function rangeOf(
   const unknown = findUnknown(query, known)
   if (unknown !== undefined)
     invalidRange(
-      'parameter',
-      unknown,
-      `write a condition as where=stock:lt:5; a list takes ${known.join(', ')}`,
+      excerpt(unknown),
+      'given',
+      `the parameter is unknown; write a condition as where=stock:lt:5; a list takes ${known.join(', ')}`,
     )
   const limit = single(query, 'limit')
   const from = single(query, 'from')

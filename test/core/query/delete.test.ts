@@ -97,6 +97,22 @@ test('a delete by ne on a field that no entry has needs exists, in the client an
   }
 })
 
+test('the advice for a field that no entry has keeps the meaning of the condition', async () => {
+  const { state } = await shop()
+  const condition = { pinned: { ne: true } }
+  await state.set('notes/1', {})
+  const refusal = await state.delete('notes/*', { where: condition }).catch(String)
+  const advised = /\{.*\}/
+    .exec(`${refusal}`)![0]
+    .replace('YOUR_CONDITION', JSON.stringify(condition))
+  const where = JSON.parse(advised) as Where
+  expect(await state.delete('notes/*', { where })).toBe(1)
+  await state.set('notes/2', { pinned: false })
+  await state.set('notes/3', { pinned: true })
+  await state.delete('notes/*', { where })
+  expect(await state.keys('notes/*')).toEqual(['notes/3'])
+})
+
 test('a delete by glob refuses a parameter that it does not know, but no cache buster', async () => {
   const node = await shop({ history: { '**': 1 } })
   const remove = (target: string) => fetch(`${node.url}/${target}`, { method: 'DELETE' })

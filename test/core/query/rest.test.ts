@@ -40,7 +40,10 @@ test('an unknown parameter is refused, but not a cache buster', async () => {
   const { url } = await shop()
   const found = async (query: string) =>
     names(await (await fetch(`${url}/articles/*?${query}`)).json())
-  expect((await fetch(`${url}/articles/*?barcode=5&v=1`)).status).toBe(400)
+  const refused = await fetch(`${url}/articles/*?barcode=5&v=1`)
+  expect(refused.status).toBe(400)
+  expect(await refused.text()).toMatch(/'barcode' .* the parameter is unknown/)
+  expect(await (await fetch(`${url}/articles/*?search=`)).text()).toContain("can't be empty")
   expect(await found('where=barcode:5&v=1')).toBe('pot')
 })
 
