@@ -111,8 +111,10 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     )
   }
   const answer = await remote.text('GET', withQuery(target, { limit, before }))
+  const { next, pastHidden } = JSON.parse(answer) as { next?: number; pastHidden?: true }
+  // The current version alone would read as an entry that nobody has changed.
+  if (pastHidden) throw skerryError('HISTORY_FORBIDDEN', path)
   if (json === true) return printData(answer)
-  const { next } = JSON.parse(answer) as { next?: number }
   const versions = jsonElements(jsonMembers(answer).get('versions')!)
   const rows = versions.flatMap((text, at) => [
     versionRow(text),

@@ -65,6 +65,11 @@ export const stateErrors = {
     message: (path: string, why: string) =>
       `the data for '${excerpt(path)}' does not fit its schema: ${excerpt(why)}`,
   },
+  HISTORY_FORBIDDEN: {
+    status: 403,
+    message: (path: string) =>
+      `the earlier versions of '${excerpt(path)}' need the permission 'history', 'write' or 'admin'; use a token that has one`,
+  },
   TASK_FORBIDDEN: {
     status: 403,
     message: (path: string) =>

@@ -151,15 +151,18 @@ export const schemas = {
       { ...having({ index: text, path: text, version: text }), additionalProperties: false },
     ],
   },
-  History: having({
-    path: text,
-    versions: listOf(
-      having({
-        ...{ version: text, kind: { enum: ['current', 'superseded', 'overruled'] } },
-        ...{ created: whole, updated: whole, origin: text, deleted: flag, data: {} },
-      }),
-    ),
-  }),
+  History: {
+    ...having({
+      path: text,
+      versions: listOf(
+        having({
+          ...{ version: text, kind: { enum: ['current', 'superseded', 'overruled'] } },
+          ...{ created: whole, updated: whole, origin: text, deleted: flag, data: {} },
+        }),
+      ),
+    }),
+    description: 'Has `pastHidden: true` if the caller may not see the earlier versions.',
+  },
   Changes: having({ changes: listOf(having({ path: text, origin: text, deleted: flag })) }),
   Feed: having({
     changes: listOf({

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import type { Permission } from '../../../src/server/tokens/permissions.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
 import { bearer, linkToken, officeWith, shopOf, tokenOf } from '../../features/users/fleet.ts'
 import { runningNode } from '../running.ts'
 
@@ -33,6 +34,17 @@ test.each<[Permission[], boolean]>([
   const tokens = [{ name: 'ada', token: tokenOf('ada'), rights }]
   const { office } = await officeWith({ tokens }, { history })
   expect(await readEarlier(office, bearer(tokenOf('ada')))).toEqual([isShown, isShown])
+})
+
+test('a reader is told that earlier versions are hidden, and the command fails', async () => {
+  const { office } = await officeWith({ anonymous: [may('read', ['**'])] }, { history })
+  const read = async (path: string) => (await fetch(`${office.url}/_skerry/history/${path}`)).json()
+  await readEarlier(office)
+  for (const path of ['posts/1', 'posts/2', 'posts/never'])
+    expect(await read(path)).toHaveProperty('pastHidden', true)
+  expect(await read('notes/1')).not.toHaveProperty('pastHidden')
+  const { code, stdout, stderr } = await run(['history', 'posts/1', '--url', office.url])
+  expect([code, stdout, stderr]).toEqual([1, '', expect.stringContaining("permission 'history'")])
 })
 
 test('a visitor without a token gets only the current version', async () => {

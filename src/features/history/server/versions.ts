@@ -145,11 +145,13 @@ function whole(query: URLSearchParams, name: string): number | undefined {
 }
 
 /** Serialises a page of a path's versions. The data is not parsed, since that would round large numbers. */
-function pagePieces(path: string, { versions, additions, next }: PathVersions): string[] {
+function pagePieces(path: string, page: PathVersions): string[] {
+  const { versions, additions, next, pastHidden } = page
+  const hidden = pastHidden ? ',"pastHidden":true' : ''
   const added = additions ? `,"additions":[${additions.map(additionJson).join()}]` : ''
   const more = next === undefined ? '' : `,"next":${next}`
   const texts = versions.map((version, at) => (at === 0 ? '' : ',') + versionJson(version))
-  return [`{"path":${pathJson(path)},"versions":[`, ...texts, `]${added}${more}}`]
+  return [`{"path":${pathJson(path)},"versions":[`, ...texts, `]${added}${more}${hidden}}`]
 }
 
 export function lengthOf(pieces: readonly string[]): number {
