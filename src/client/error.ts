@@ -48,7 +48,7 @@ export class ClientError extends Error {
   /** Set if the write of the failed call stays in `sync.state.refused`. Only `sync.retry()` sends it again. */
   declare readonly held?: true
   /** Set instead of `held` for an edit of a Yjs document, which the client retries by itself. */
-  declare readonly kept?: true
+  declare readonly retried?: true
 
   constructor(refusal: Refusal, cause?: unknown) {
     const { code, status, message, issues } = refusal

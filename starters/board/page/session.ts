@@ -14,7 +14,7 @@ export const client = connect<Paths>(location.origin, {
 
 /** Tells the user of a failed call. A refused write or text edit stays on the device, and has a notice instead. */
 export function report(error: Error) {
-  if (!(error instanceof ClientError && (error.held ?? error.kept))) alert(error.message)
+  if (!(error instanceof ClientError && (error.held ?? error.retried))) alert(error.message)
 }
 
 /** The open descriptions, with their paths. They must be saved before the user changes, or their task is deleted. */

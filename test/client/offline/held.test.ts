@@ -1,5 +1,5 @@
 import { cpSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
 import type { Client, ClientError } from '../../../src/client.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
@@ -58,7 +58,7 @@ test('a refused edit of a text is retried, since later edits need it', async () 
   const { shop, node, phone } = await closedShop()
   const { type, provider } = await open(await phone.visit(node))
   type('a')
-  await expect(provider.flush()).rejects.toMatchObject({ kept: true })
+  await expect(provider.flush()).rejects.toMatchObject({ retried: true })
   await provider.destroy().catch(String)
   await phone.start()
   shop.isOpen = true
@@ -85,4 +85,8 @@ test('caughtUp() waits for a write that a copy of the storage has overtaken', as
   expect(sync.state).toMatchObject({ pending: 0, refused: [] })
   expect(codes).toContain('SKERRY_STAMP_PASSED')
   expect(await node.state.keys('orders/*')).toHaveLength(3)
+})
+
+test('a program that takes error.kept for a promise of a retry does not compile', () => {
+  expectTypeOf<ClientError>().not.toHaveProperty('kept')
 })

@@ -415,7 +415,7 @@ export class Outbox {
    */
   async #failCall(write: PendingWrite, error: ClientError): Promise<WriteOutcome> {
     // Later edits of a text need this one, and the user has not been told of a failure.
-    if (isYjsChunk(partsOf(write)[0]!.data)) throw Object.assign(error, { kept: true })
+    if (isYjsChunk(partsOf(write)[0]!.data)) throw Object.assign(error, { retried: true })
     const refused = this.refused.find((each) => isSameWrite(each.write, write))
     // Another tab has delivered the batch, and only its last addition waits for an entry.
     if (refused && refused.write.kind !== write.kind) return 'written'
