@@ -1,7 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
-import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { MigrationReport } from '../core/fleet/report.ts'
@@ -18,6 +17,7 @@ import type { Sync } from '../sync/sync.ts'
 import type { Principal, TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Devices } from './devices/devices.ts'
+import type { RecoveryFiles } from './devices/recovery/uploads.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { TimeBudget } from './http/budget.ts'
 import type { Links } from './links/links.ts'
@@ -116,8 +116,7 @@ export interface BuiltInFeature extends Feature {
    * know that node.
    */
   auditMember?(id: string): Promise<Audit | undefined>
-  /** Resolves to false if the node lacks a file that this entry refers to. */
-  hasFiles?(entry: Entry): Promise<boolean>
+  readonly recoveryFiles?: RecoveryFiles
   /** Removes the unused files that a deleted user has sent, without the usual wait. */
   collectFilesOf?(user: string): Promise<void>
   /** Lists those of the users who have sent a file, or a part of one, that the node still has. */

@@ -493,8 +493,7 @@ export class Server {
       env: this.#env,
       logger: this.#logger,
       isAlone: () => isAlone(this.#links.sync.status()),
-      hasFiles: async (entry) =>
-        this.#builtIn.find((one) => 'hasFiles' in one)?.hasFiles?.(entry) ?? true,
+      files: () => this.#builtIn.find((one) => one.recoveryFiles)?.recoveryFiles,
     })
   }
 

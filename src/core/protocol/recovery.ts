@@ -21,6 +21,9 @@ export const MAX_POSITIONS = 8
 
 export const MAX_OFFERED_COPIES = 500
 
+/** The most hashes in the answer to a report. */
+export const MAX_AWAITED_FILES = 5000
+
 /**
  * A node's answer to an offered copy.
  *
@@ -109,7 +112,10 @@ export function offerRequest(
   return recoverRequest('offer', data, ticket)
 }
 
-/** Says how many copies the device still keeps. It ends each round of offers, and precedes an erase. */
+/**
+ * Says how many copies the device still keeps. It ends each round of offers, and precedes an erase. The result lists the
+ * hashes of the files that the node awaits from the user. It is null from a node of 0.8.0.
+ */
 export function reportRequest(report: CopyReport, ticket?: string): string {
   return recoverRequest('report', JSON.stringify(report), ticket)
 }

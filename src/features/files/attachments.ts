@@ -98,6 +98,27 @@ export class Attachments {
     return claims.some((claim) => claim.isTrusted && claim.owner === owner)
   }
 
+  /** Lists the files of the bearer's open claims, as far as their entries still refer to them. */
+  async listAwaited({ owner }: Bearer, limit: number): Promise<string[]> {
+    const { ledger, store } = this.#context
+    if (ledger.claimsOf(owner) === 0) return []
+    const claims = [...ledger.open.values()].filter(
+      (fact) => fact.kind === 'claim' && fact.owner === owner,
+    )
+    const files = new Set<string>()
+    for (const { path, file } of claims) {
+      if (files.size === limit) break
+      if ((await store.read(path!))?.data?.includes(file)) files.add(file)
+    }
+    return [...files]
+  }
+
+  /** Records the bearer's claims on the files that an entry lacks. */
+  async claimMissing(bearer: Bearer, { path, data }: Entry): Promise<void> {
+    for (const file of filesIn(data))
+      if ((await this.sizeAt(path, file)) === undefined) await this.claim(bearer, path, file)
+  }
+
   /** True if the file is here, and the bearer may attach it to these paths without sending its bytes. */
   async mayAttach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
     if ((await this.#context.volume.size(file)) === undefined) return false

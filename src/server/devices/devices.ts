@@ -1,4 +1,3 @@
-import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import type { Diagnosis } from '../../core/fleet/findings.ts'
 import type { State } from '../../state/state.ts'
@@ -9,6 +8,7 @@ import type { DeviceSocket } from './recovery/channel.ts'
 import { diagnosePause, resumeActions } from './recovery/paused-actions.ts'
 import { DeviceRecovery } from './recovery/recovery.ts'
 import { RefusedWrites } from './refused.ts'
+import type { RecoveryFiles } from './recovery/uploads.ts'
 import { DeviceSession } from './session.ts'
 
 export interface DevicesParts {
@@ -18,8 +18,7 @@ export interface DevicesParts {
   readonly logger: Logger
   /** True if the node knows of no other node. */
   readonly isAlone: () => boolean
-  /** Resolves to true if the node has all files that the entry refers to. */
-  readonly hasFiles: (entry: Entry) => Promise<boolean>
+  readonly files: () => RecoveryFiles | undefined
 }
 
 /** All that a node knows of its devices: which there are, their refused writes, and their copies of lost entries. */
@@ -30,7 +29,7 @@ export class Devices {
   readonly #state: State
   readonly #store: Store
 
-  constructor({ state, store, env, logger, isAlone, hasFiles }: DevicesParts) {
+  constructor({ state, store, env, logger, isAlone, files }: DevicesParts) {
     this.#state = state
     this.#store = store
     const warnOf = (message: string) => (error: unknown) => logger.warn({ err: error }, message)
@@ -41,7 +40,7 @@ export class Devices {
     )
     this.list = new DeviceList(store, env, warnOf('the list of devices could not be saved'))
     const failed = warnOf('the records for a recovery from devices are unavailable')
-    this.recovery = new DeviceRecovery({ state, store, env, failed, hasFiles }, this.list, isAlone)
+    this.recovery = new DeviceRecovery({ state, store, env, failed, files }, this.list, isAlone)
   }
 
   /** Call it for each socket of a client, and close the result with the socket. */

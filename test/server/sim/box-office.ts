@@ -38,7 +38,7 @@ export class BoxOffice extends Shop {
       env,
       logger: { info: warn, warn, error: warn },
       isAlone: () => true,
-      hasFiles: async () => true,
+      files: () => undefined,
     })
     await devices.recovery.refresh()
     this.#opened = { state, devices }

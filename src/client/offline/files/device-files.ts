@@ -233,6 +233,14 @@ export class DeviceFiles implements LocalFiles {
     }
   }
 
+  /** Queues those of these files that were put on this device, and that a node has taken and then lost. */
+  async sendAgain(hashes: readonly string[]): Promise<void> {
+    await this.store.update(hashes, (row) =>
+      row.atMs === 0 || row.isUnsent ? row : { isUnsent: true },
+    )
+    await this.load()
+  }
+
   async get({ $file, type }: FileReference): Promise<Content | undefined> {
     let row: FileRow | undefined
     try {

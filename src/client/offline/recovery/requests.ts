@@ -98,8 +98,9 @@ export class RecoveryRequests {
     }
   }
 
-  async report(report: CopyReport, ticket?: string): Promise<void> {
-    await this.#ask(reportRequest(report, ticket))
+  /** Resolves to the hashes of the files that the node awaits from this user. */
+  async report(report: CopyReport, ticket?: string): Promise<string[]> {
+    return (JSON.parse(await this.#ask(reportRequest(report, ticket))) as string[] | null) ?? []
   }
 
   /** @throws SKERRY_CONNECTION_LOST, since the next connection may be another user's */

@@ -366,11 +366,15 @@ export class SetAside {
     return new Set((await this.#parts.files.store.rows()).map(({ file }) => file.$file))
   }
 
-  async #report({ requests }: Link, ticket?: string): Promise<void> {
+  async #report({ hello, requests }: Link, ticket?: string): Promise<void> {
     const rows = await this.#read()
     const runs = [...new Set(rows.map(({ run }) => run))].slice(0, MAX_POSITIONS)
     const unsaved = this.#parts.stored.copies.unsaved.size
-    await requests.report({ device: this.#device, count: rows.length, unsaved, runs }, ticket)
+    const report = { device: this.#device, count: rows.length, unsaved, runs }
+    const awaited = await requests.report(report, ticket)
+    // A user who may no longer write could not send the files, which would then prevent an erase.
+    if (awaited.length > 0 && hello.rights.write.length > 0)
+      await this.#parts.files.sendAgain(awaited)
   }
 
   /** Reads the copies, which other tabs share, and shows their number. */

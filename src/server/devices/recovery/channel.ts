@@ -8,6 +8,7 @@ import {
 } from '../../../core/protocol/recovery-parser.ts'
 import {
   type CopyAnswer,
+  MAX_AWAITED_FILES,
   type NodePosition,
   offerNotice,
   positionNotice,
@@ -21,12 +22,11 @@ import { SealOffer, type SealParts } from './seal-offer.ts'
 import { isSeal, sealCall } from './seals.ts'
 import { readSources } from './sources.ts'
 import { runIdOf } from './starts.ts'
-import type { UploadParts } from './uploads.ts'
 
 /** The time for which a recovery waits for a device's next page. */
 const SILENCE_MS = 60_000
 
-export interface ChannelParts extends SealParts, UploadParts {
+export interface ChannelParts extends SealParts {
   readonly channels: Set<DeviceChannel>
   readonly failed: (error: unknown) => void
   /** Called when copies that devices have reported may no longer be needed. */
@@ -66,6 +66,8 @@ export class DeviceChannel {
   #revoked = 0
   /** The copies since then that the device keeps of foreign runs. */
   #foreign = 0
+  /** The files to ask for in the answer to the next report. */
+  #awaitedFiles: string[] = []
   #asked: { ticket: string; decision: Decision; resolve(isComplete: boolean): void } | undefined
   #cancelTimeout: (() => void) | undefined
 
@@ -142,6 +144,7 @@ export class DeviceChannel {
   async #subscribe({ id, data }: Request): Promise<string> {
     const { store, starts, reports, witnesses } = this.#parts
     const { device, positions } = subscriptionIn(data)
+    const isFirst = this.#subscription === undefined
     this.#subscription = id
     this.device = this.#idOf(device)
     this.isComparing = this.#mayReport
@@ -155,7 +158,10 @@ export class DeviceChannel {
     for (const { run, decided } of positions)
       await witnesses.hear(decided, { isBelieved: () => this.#isBelievedUnsigned(run) })
     const hasCopies = reports.byDevice.has(this.device)
-    if (hasCopies) this.prompt()
+    // A backup may have an entry of this device, but not the file that followed it.
+    if (isFirst && (starts.isRestored || !positions.every((position) => starts.knows(position))))
+      this.#awaitedFiles = await this.#listAwaitedFiles()
+    if (hasCopies || this.#awaitedFiles.length > 0) this.prompt()
     // A device with copies must hear of each restore, or an outdated token file would count as a revocation.
     const known = positions.map(
       (each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each)),
@@ -218,8 +224,22 @@ export class DeviceChannel {
     if (this.#mayReport && revoked.count > 0) await reports.note(revoked).catch(failed)
     // A resume counts only the stored reports.
     this.isComparing = !isStored && report.count > 0
-    if (this.#asked?.ticket === version) this.#endAsking(true)
-    return 'null'
+    if (this.#asked && this.#asked.ticket === version) {
+      this.#endAsking(true)
+      this.#awaitedFiles = await this.#listAwaitedFiles()
+    }
+    return JSON.stringify(this.#awaitedFiles.splice(0))
+  }
+
+  async #listAwaitedFiles(): Promise<string[]> {
+    const files = this.#mayReport ? this.#parts.files() : undefined
+    try {
+      return (await files?.listAwaitedFiles(this.#socket.principal, MAX_AWAITED_FILES)) ?? []
+    } catch (error) {
+      // A damaged entry must not keep the device from syncing.
+      this.#parts.failed(error)
+      return []
+    }
   }
 
   /**

@@ -102,7 +102,8 @@ export class Offer {
     this.#parts = parts
     this.#user = user
     this.#fork = parts.starts.forkOf(offered.run)
-    this.#writer = decision?.trustedBy ? trustedWriter(decision.trustedBy, user) : user
+    const trustedBy = offered.isSealed ? undefined : decision?.trustedBy
+    this.#writer = trustedBy ? trustedWriter(trustedBy, user) : user
     this.#offered = offered
     this.#decision = decision
   }

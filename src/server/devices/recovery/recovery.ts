@@ -68,7 +68,7 @@ export class DeviceRecovery {
   #cancelPrompt: CancelTimer | undefined
 
   constructor(
-    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed' | 'hasFiles'>,
+    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed' | 'files'>,
     devices: KnownDevices,
     isAlone: () => boolean,
   ) {
@@ -251,7 +251,9 @@ export class DeviceRecovery {
     // Other tabs of these devices still count the copies.
     if (!dryRun && (drop || result.changes.length > 0))
       for (const channel of channels) if (!reports.byDevice.has(channel.device!)) channel.prompt()
-    for (const { path, user } of await awaitUploads(this.#parts, uploads))
+    // Several calls may have written one entry.
+    const missing = await awaitUploads(this.#parts, uploads)
+    for (const [path, user] of new Map(missing.map(({ path, user }) => [path, user])))
       list({ outcome: 'no file', path, user, why: 'the device has not sent it yet' })
     for (const report of [...reports.byDevice.values()].filter(({ erased }) => erased)) {
       result.erased.push({ user: report.user, count: report.count })

@@ -1,19 +1,22 @@
+import { filesIn } from '../../../core/file.ts'
 import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
 import type { ActionPause } from '../../../state/action-pause.ts'
-import { EVERYONE, type Principal } from '../../access/access.ts'
+import type { Principal } from '../../access/access.ts'
 import type { StoreKeys } from './keys.ts'
 import { type Decision, Offer, type OfferParts } from './offer.ts'
 import { type DeviceReports, mayReport } from './reports.ts'
 import { type OpenedSeal, openSeal } from './seals.ts'
 import { readSources } from './sources.ts'
 import { runIdOf } from './starts.ts'
+import { sealWriter } from './trust.ts'
+import type { UploadParts } from './uploads.ts'
 import type { Witnesses } from './witnesses.ts'
 
 const UNOPENED =
   'this node lacks the key of the call’s sealed result, so its effects can return only as copies, by --trust'
 
-export interface SealParts extends OfferParts {
+export interface SealParts extends OfferParts, UploadParts {
   readonly keys: StoreKeys
   readonly pause: ActionPause
   readonly witnesses: Witnesses
@@ -55,10 +58,11 @@ export class SealOffer {
   /** The node has written these entries itself, so they need no permission of the device's user. */
   async #offerEntries(call: string, { position, copies }: OpenedSeal): Promise<CopyAnswer> {
     const asked = this.#decision
+    const writer = sealWriter(this.#user)
     let isDropped = false
     const decision: Decision | undefined = asked && {
       ...asked,
-      trustedBy: EVERYONE,
+      trustedBy: writer,
       list: (change, copy) => {
         isDropped ||= change.outcome === 'dropped'
         const why = [`of the call ${call}`, change.why ?? []].flat().join(': ')
@@ -67,7 +71,7 @@ export class SealOffer {
     }
     const offer = new Offer(
       this.#parts,
-      EVERYONE,
+      writer,
       {
         run: position.run,
         isReported: this.#isReported,
@@ -78,9 +82,20 @@ export class SealOffer {
       decision,
     )
     const answers = await offer.answer(copies)
+    if (asked && !asked.dryRun && !asked.drop && !asked.dismiss)
+      await this.#claimFiles(writer, copies)
     if (offer.conflicts > 0) this.conflicts++
     if (answers.includes('keep')) return 'keep'
     return isDropped ? 'reread' : 'release'
+  }
+
+  /** Another device may have returned a later version of an entry first, without having the file of this call. */
+  async #claimFiles(writer: Principal, copies: readonly Copy[]): Promise<void> {
+    const { store, files } = this.#parts
+    for (const { path, data } of copies) {
+      const entry = filesIn(data).length > 0 ? await store.read(path) : undefined
+      if (entry) await files()?.claimFiles(writer, entry)
+    }
   }
 
   #answerUnopened(seal: Copy): CopyAnswer {

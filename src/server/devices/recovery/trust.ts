@@ -5,6 +5,11 @@ export interface TrustedWriter extends Principal {
   readonly holder?: Principal
 }
 
+/** Returns the writer of the entries in a seal. It needs no permission, but its files are those of the device's user. */
+export function sealWriter(holder: Principal): TrustedWriter {
+  return holder === EVERYONE ? holder : { ...EVERYONE, holder }
+}
+
 /** Returns the writer of the copies of a user whom the operator trusts. It has the operator's name and permissions. */
 export function trustedWriter(operator: Principal, holder: Principal): TrustedWriter {
   if (operator === EVERYONE) return operator
