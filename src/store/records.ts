@@ -99,6 +99,8 @@ const BACKED_UP = {
   deviceCopies: 'set aside/',
   /** The lost runs whose entries devices are to discard. */
   droppedRuns: 'dropped runs',
+  /** The starts up to the last drop, by which the lost runs that no device had reported are known. */
+  lastDrop: 'last drop',
   /** The last starts of a lone node that has devices. */
   starts: 'starts',
   /** The lowest timestamp of the writes that a lone node took from before each start, by hash slot. */

@@ -46,7 +46,8 @@ export async function recoverFromDevices(
     ) as DeviceRecoveryReport
   if (!dryRun && canAsk(flags)) {
     const preview = await ask(true)
-    if (totalOf(preview) + preview.absent.length + preview.erased.length > 0) {
+    // A drop also reaches the devices that connect later.
+    if (drop || totalOf(preview) + preview.absent.length + preview.erased.length > 0) {
       writeErr(textOf(preview, flags, 'Planned'))
       await confirm((drop ?? dismiss) ? 'Discard these copies for good?' : 'Recover these entries?')
     }

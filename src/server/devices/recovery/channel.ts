@@ -177,8 +177,7 @@ export class DeviceChannel {
     const decision = this.#asked?.ticket === version ? this.#asked?.decision : undefined
     // A device first ends the offer that it has begun, which can take minutes.
     if (this.#asked) this.#awaitPage()
-    if ((await this.#parts.reports.droppedRuns()).includes(runIdOf(run)))
-      return JSON.stringify(copies.map(() => 'reread'))
+    if (await this.#parts.reports.isDropped(run)) return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')
     const isReported = report?.runs.includes(runIdOf(run)) === true
     // Seals go first, since the device's own copies of their entries would need --trust.

@@ -186,7 +186,7 @@ export class DeviceRecovery {
   }
 
   async #recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
-    const { state, store, reports, channels, listed, pause } = this.#parts
+    const { state, store, starts, reports, channels, listed, pause } = this.#parts
     const hasActions = state.parts.rules.actions.all.length > 0
     const { dryRun, drop, dismiss, except } = request
     if (!drop && !this.#isAlone()) {
@@ -247,7 +247,7 @@ export class DeviceRecovery {
         result.asked.push(device)
       else result.absent.push({ device, user, count })
     }
-    if (drop && !dryRun && left.length > 0) await reports.drop(left)
+    if (drop && !dryRun) await reports.drop(left, starts.lineage)
     // Other tabs of these devices still count the copies.
     if (!dryRun && (drop || result.changes.length > 0))
       for (const channel of channels) if (!reports.byDevice.has(channel.device!)) channel.prompt()

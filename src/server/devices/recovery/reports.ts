@@ -6,6 +6,7 @@ import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { EVERYONE, type Principal } from '../../access/access.ts'
+import { isEarlierBranch, type Lineage, runIdOf } from './starts.ts'
 
 /** A device beyond these limits keeps its copies, and reports again after each recovery. */
 const MAX_REPORTS_OF_USER = 1000
@@ -89,19 +90,37 @@ export class DeviceReports {
     })
   }
 
-  async droppedRuns(): Promise<string[]> {
+  /** True if an operator has given up the copies of this run of a position. */
+  async isDropped(run: string): Promise<boolean> {
+    if ((await this.#readDroppedRuns()).includes(runIdOf(run))) return true
+    const bytes = await readMetadata(this.#store, RECORD.lastDrop)
+    return (
+      bytes !== undefined && isEarlierBranch(run, JSON.parse(unpack(bytes) as string) as Lineage)
+    )
+  }
+
+  async #readDroppedRuns(): Promise<string[]> {
     const bytes = await readMetadata(this.#store, RECORD.droppedRuns)
     return bytes ? (unpack(bytes) as string[]) : []
   }
 
-  /** Removes these reports, and has all devices discard their copies of the reported runs. */
-  drop(reports: readonly DeviceReport[]): Promise<void> {
+  /**
+   * Removes these reports, and has all devices discard their copies of the reported runs, and of those that the node has
+   * left behind. Right after a restore, no device has reported yet.
+   */
+  drop(reports: readonly DeviceReport[], lineage: Lineage): Promise<void> {
     return this.#inOrder(async () => {
       // The current run may yet be lost, whatever a device says of it.
       const runs = reports.flatMap((report) => report.runs).filter((run) => run !== this.#store.run)
-      const all = [...new Set([...(await this.droppedRuns()), ...runs])].slice(-MAX_DROPPED_RUNS)
+      const all = [...new Set([...(await this.#readDroppedRuns()), ...runs])].slice(
+        -MAX_DROPPED_RUNS,
+      )
       const removed = reports.map(({ device }) => ({ name: RECORD.deviceCopies + device }))
-      await this.#store.saveNotes([{ name: RECORD.droppedRuns, value: pack(all) }, ...removed])
+      await this.#store.saveNotes([
+        { name: RECORD.droppedRuns, value: pack(all) },
+        { name: RECORD.lastDrop, value: pack(JSON.stringify(lineage)) },
+        ...removed,
+      ])
       for (const { device } of reports) this.byDevice.delete(device)
     })
   }

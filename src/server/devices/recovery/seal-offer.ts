@@ -8,7 +8,6 @@ import { type Decision, Offer, type OfferParts } from './offer.ts'
 import { type DeviceReports, mayReport } from './reports.ts'
 import { type OpenedSeal, openSeal } from './seals.ts'
 import { readSources } from './sources.ts'
-import { runIdOf } from './starts.ts'
 import { sealWriter } from './trust.ts'
 import type { UploadParts } from './uploads.ts'
 import type { Witnesses } from './witnesses.ts'
@@ -49,7 +48,7 @@ export class SealOffer {
     const decision = opened.trail[0]!
     await witnesses.accept(opened.trail)
     if (pause.losses.has(decision)) return 'release'
-    if ((await reports.droppedRuns()).includes(runIdOf(opened.position.run))) return 'reread'
+    if (await reports.isDropped(opened.position.run)) return 'reread'
     const answer = await this.#offerEntries(seal.path, opened)
     if (answer === 'release') await pause.losses.markReturned(decision)
     return answer

@@ -32,6 +32,22 @@ export interface Fork extends Omit<Start, 'id' | 'hasImport'> {
   readonly isRelated: boolean
 }
 
+/** The starts that led to some moment of a node. */
+export interface Lineage {
+  readonly earlier: readonly string[]
+  readonly current: string
+  readonly atMs: number
+}
+
+/** True if a run branched off a lineage before its current start, and began before its time. */
+export function isEarlierBranch(run: string, { earlier, current, atMs }: Lineage): boolean {
+  const starts = startsIn(run)
+  return (
+    starts.some(({ id }) => earlier.includes(id)) &&
+    starts.every((start) => start.id !== current && start.atMs < atMs)
+  )
+}
+
 /** Returns the store's id of the run in a position. */
 export function runIdOf(run: string): string {
   return run.split(' ')[1]!
@@ -109,6 +125,12 @@ export class Starts {
       ),
     ].join(' ')
     return { run: this.#run, seq }
+  }
+
+  get lineage(): Lineage {
+    const { id } = this.current
+    const earlier = this.#starts.slice(0, -1).map((start) => start.id)
+    return { earlier, current: id, atMs: Number(this.#store.time() / NS_PER_MS) }
   }
 
   /** Stores the starts, now and from now on. */

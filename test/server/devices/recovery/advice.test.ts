@@ -129,3 +129,58 @@ test.each([
   expect(await production.recover(flag)).toMatchObject({ code: 0 })
   expect(await production.dataAt('notes/test')).toBe(result)
 })
+
+/** A node with a price that one device keeps. The result's `goBack` returns to the price of 280. */
+async function priced(way: 'backup' | 'snapshot') {
+  const node = await LoneNode.open()
+  const device = tablet({ keep })
+  await node.state.set('notes/price', 280)
+  await device.visit(node)
+  const goBack = await node[way]()
+  async function showPrice(cents: number): Promise<void> {
+    await node.state.set('notes/price', cents)
+    await (await device.visit(node)).close()
+  }
+  return { node, device, goBack, showPrice }
+}
+
+test.for(['backup', 'snapshot'] as const)(
+  'after going back to a %s, a drop before any device has connected discards their copies',
+  async (way) => {
+    const { node, device, goBack, showPrice } = await priced(way)
+    await node.start()
+    await showPrice(0)
+    await goBack()
+    expect(await node.recover('--drop')).toMatchObject({ code: 0 })
+    await node.start()
+    const client = await device.visit(node)
+    expect(client.sync.state.setAside).toBe(0)
+    expect(await client.get('notes/price')).toMatchObject({ data: 280 })
+    expect(await node.status()).toContain('All is well')
+  },
+)
+
+test('a drop spares the copies of a later loss', async () => {
+  const { node, device, goBack, showPrice } = await priced('backup')
+  await showPrice(0)
+  await goBack()
+  await node.recover('--drop')
+  const restore = await node.backup()
+  await showPrice(300)
+  await restore()
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(0, /1 changed/))
+  expect(await node.dataAt('notes/price')).toBe(300)
+})
+
+test('a drop spares the work of a later start on the earlier data', async () => {
+  const { node, device, goBack, showPrice } = await priced('backup')
+  await goBack()
+  await node.recover('--drop')
+  const withDrop = node.data
+  await later()
+  await goBack()
+  await showPrice(300)
+  await node.start(withDrop)
+  expect((await device.visit(node)).sync.state.setAside).toBe(1)
+})
