@@ -41,6 +41,10 @@ export interface MissingDecisions {
   readonly untilMs: number
 }
 
+/** What an operator accepts by resuming without the missing decisions. */
+export const COST_OF_MISSING =
+  'Unless their entries are back, what they had booked is free again, and their numbers are given out a second time.'
+
 export function describeMissing({ count, sinceMs, untilMs }: MissingDecisions): string {
   const period = `${sinceMs ? `after ${formatTime(sinceMs)} and ` : ''}up to ${formatTime(untilMs)}`
   return `At least ${counted(count, 'lost call or transaction has', 'lost calls or transactions have')} not returned whole (made ${period}).`

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   COPY_OUTCOMES,
+  COST_OF_MISSING,
   describeMissing,
   type DeviceRecoveryReport,
 } from '../../core/device-recovery.ts'
@@ -11,6 +12,9 @@ import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 import { shellWord } from '../shell-word.ts'
 
 const POLL_MS = 1000
+
+const MAY_RETURN =
+  "The devices that made them may still bring them. Those by REST, by a scheduled task, by the app's server or by an older app can't return whole: check your rules by hand, and resume with --force."
 
 export interface DeviceFlags {
   readonly dryRun?: true
@@ -142,10 +146,12 @@ function textOf(
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
     unseen !== undefined &&
       `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
-    missing !== undefined &&
-      `${describeMissing(missing)} The devices that made them may still bring them. Those by REST, by the app's server or by an older app can't return whole: check your rules by hand, and resume with --force.`,
+    missing !== undefined && `${describeMissing(missing)} ${drop ? COST_OF_MISSING : MAY_RETURN}`,
+    drop &&
+      report.hasActions &&
+      'If the data directory from before the restore is whole, going back to it before you resume keeps all calls.',
     report.awaitsResume &&
-      'Actions and transactions are paused. Once all devices are recovered, run: skerry recover --resume',
+      `Actions and transactions are paused. ${drop ? 'To go on from here' : 'Once all devices are recovered'}, run: skerry recover --resume`,
   ]
   return `${lines.filter(Boolean).join('\n')}\n`
 }

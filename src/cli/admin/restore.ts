@@ -69,8 +69,11 @@ export function addRestore(program: Command): void {
 const RECOVERY =
   'If devices have newer work, run skerry recover --devices. Actions and transactions are paused until skerry recover --resume.'
 
-const AFTER_GOING_BACK =
-  'Devices keep copies of the later writes. To discard those, run skerry recover --devices --drop once the node runs, and then skerry recover --resume. Peers send the later writes back.'
+const AFTER_GOING_BACK = [
+  'This directory lacks all later writes, also the good ones. If the node goes on from here, its actions give out the later numbers again, and a repeated order is charged again.',
+  'To undo only a mistake, go on with the old directory, and follow "A mistaken delete or import" in docs/operate/runbook.md.',
+  'To give up all later work, start the node here, and run skerry recover --devices --drop, and then skerry recover --resume. Peers send the later writes back.',
+]
 
 const OLD_ACCOUNTS =
   'Deleted accounts, removed members and old passwords are back as of the backup, and newer users, teams and suspensions are missing. Keep the same secret, and follow "After a restore" in docs/reference/accounts.md.'
@@ -164,7 +167,7 @@ async function restoreToTime(from: string, flags: RestoreFlags): Promise<void> {
     warnings: [
       ...gaps.map((gap) => `The rest is restored, but ${gap}.`),
       ...(skippedRun ? [describeSkippedRun(skippedRun, taken)] : []),
-      ...(at === undefined ? [] : [AFTER_GOING_BACK]),
+      ...(at === undefined ? [] : AFTER_GOING_BACK),
     ],
   })
 }

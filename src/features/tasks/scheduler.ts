@@ -152,7 +152,9 @@ export class Scheduler {
     for (const runner of this.#runners)
       surveys.push(await surveyTasks(this.#parts, runner, circumstances))
     this.#surveyMs = env.monotonicMs() - startMs
-    const findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
+    const findings = surveys.flatMap((each, at) =>
+      diagnoseTasks(each, this.#runners[at]!.declared, circumstances),
+    )
     for (const { declared } of this.#runners) {
       const missingMs = await this.#measureAbsence(declared)
       findings.push(...diagnoseMissing(declared, missingMs, circumstances))

@@ -69,12 +69,21 @@ export function explainWait(
 const NOT_BEGUN =
   'Look for errors in the log. On PostgreSQL, check that all servers have this option.'
 
+const DELETE_FIRST = 'First delete those that were cancelled, or must not run again.'
+
+const WRITES_AGAIN =
+  'A task that had run before the loss makes its writes again, so delete it if devices have returned those.'
+
 const adviseOnNode = (runsOn: string) =>
   `Only the node '${runsOn}' runs them. Check that it has this id and this option, and that a link shares the glob with it.`
 
 export const nameTasks = (count: number) => counted(count, 'scheduled task')
 
-export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances): Finding[] {
+export function diagnoseTasks(
+  survey: TaskSurvey,
+  { task }: DeclaredTask,
+  circumstances: Circumstances,
+): Finding[] {
   const { pattern, runsOn, due, dueSince = Infinity } = survey
   const { node, nowMs, isPaused } = circumstances
   const about = { kind: 'tasks', node, paths: [pattern], command: 'skerry task list' } as const
@@ -87,7 +96,7 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
   }
   if (isPaused) {
     const says = `will run ${nameTasks(due + survey.retrying)} under '${pattern}' once it is resumed.`
-    const advice = 'First delete those that were cancelled, or must not run again.'
+    const advice = task.run ? `${DELETE_FIRST} ${WRITES_AGAIN}` : DELETE_FIRST
     const command = `skerry list '${pattern}'`
     return due + survey.retrying > 0 ? [{ ...about, urgency: 'later', says, advice, command }] : []
   }

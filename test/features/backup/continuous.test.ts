@@ -19,7 +19,9 @@ test('a restore has every write that the status calls sent, or the state of a ti
 
   expect(await (await restoreFrom(node.to)).read('price')).toBe(0)
   const earlier = await restoreFrom(node.to, ['--at', before])
-  expect(earlier.stderr).toContain('recover --devices --drop')
+  expect(earlier.stderr).toMatch(
+    /numbers again.*go on with the old directory.*recover --devices --drop/s,
+  )
   expect(await earlier.read('price')).toBe(280)
   expect((await restoreFrom(node.to, ['--at', '2020-01-01'])).stderr).toContain(
     'the earliest is --at',

@@ -76,6 +76,22 @@ test('a charge that had run before the loss returns by its seal, with its key', 
   expect(await node.dataAt('totals/all')).toEqual({ sold: 1 })
 })
 
+test('the status says that a task would repeat the writes that a device has returned', async () => {
+  const { node, call } = await openShop(() => [{ op: 'add', path: 'seats/1', data: { paid: 1 } }])
+  const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
+  await node.state.set('seats/1', { paid: 0 })
+  const restore = await node.backup()
+  await call({ op: 'set', id: '1', dueAt: 0 }, ada)
+  await restore()
+  await ada.visit(node)
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /by a scheduled task/))
+  expect(await node.status()).toContain('makes its writes again, so delete it')
+  await node.state.delete('charges/1')
+  await node.ask('recover', '--resume', '--force')
+  await node.server.runDueTasks()
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
+})
+
 test('the loss of tries, and of ends without writes, needs no force', async () => {
   const { node, bank, devices, call } = await openShop(() => [])
   const restore = await node.backup()

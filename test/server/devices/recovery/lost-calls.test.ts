@@ -241,6 +241,21 @@ test('a call that has run keeps its seal if the next of its message meets the pa
   expect(await node.dataAt('seats/b')).toMatchObject({ number: 2 })
 })
 
+test('a drop says that numbers will repeat, and that the earlier directory still has the calls', async () => {
+  const { node, ada } = await opened()
+  const restore = await node.backup()
+  await sellOn(ada, node, 'a')
+  const earlier = node.data
+  await restore()
+  await ada.visit(node)
+  expect(await node.recover('--drop')).toMatchObject(said(0, /a second time.*going back to it/s))
+  expect(await resume(node)).toMatchObject(refused(/numbers are given out a second time/))
+  await node.start(earlier)
+  await sellOn(ada, node, 'b')
+  expect(await node.dataAt('bills/2')).toMatchObject({ seat: 'b' })
+  expect(await node.status()).toContain('All is well')
+})
+
 test('a call that was dropped does not return after the next loss', async () => {
   const { node, ada, goBack } = await afterLoss('backup')
   await ada.visit(node)
