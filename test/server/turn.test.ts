@@ -11,6 +11,7 @@ import { unslicedNode } from './running.ts'
 const CALLER = {
   ...{ principal: EVERYONE, connection: { caller: 'one', ended: new Set<() => void>() } },
   ...{ capacity: new Capacity() },
+  isAlone: true,
   room: () => Promise.resolve(),
 }
 
