@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { RECORD } from '../../../src/store/records.ts'
+import { scratchDir } from '../../cli/command.ts'
 import { flipBits } from '../../faults/files.ts'
 import { restoreFrom, SendingNode } from './continuous.ts'
 import { HOUR_MS } from './scene.ts'
@@ -18,6 +19,29 @@ test('no segment has a session', async () => {
   await node.sent()
   const sent = node.segments.map((file) => gunzipSync(readFileSync(file))).join()
   expect([sent.includes('an account'), sent.includes('a session')]).toEqual([true, false])
+})
+
+test('a token that was revoked after the base stays revoked in a restore', async () => {
+  const tokenFile = join(scratchDir(), 'tokens.json')
+  const tokens = ['kept', 'revoked'].map((name) => ({
+    name,
+    token: name.padEnd(40, 'x'),
+    rights: [{ verbs: ['read'] }],
+  }))
+  writeFileSync(tokenFile, JSON.stringify({ tokens }))
+  const node = await (await new SendingNode().start({}, { tokenFile })).sent()
+  writeFileSync(tokenFile, JSON.stringify({ tokens: tokens.slice(0, 1) }))
+  await node.save('price', 1)
+
+  const restoredFile = join(scratchDir(), 'tokens.json')
+  const restored = await restoreFrom(node.to, ['--token-file', restoredFile])
+  const { url } = await restored.open({ tokenFile: restoredFile })
+  const responses = await Promise.all(
+    tokens.map(({ token }) =>
+      fetch(`${url}/price`, { headers: { authorization: `Bearer ${token}` } }),
+    ),
+  )
+  expect(responses.map(({ status }) => status)).toEqual([200, 401])
 })
 
 test('a file that the bucket lacks counts as behind, also after a restart', async () => {
