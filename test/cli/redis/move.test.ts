@@ -5,6 +5,7 @@ import { parseHead } from '../../../src/cli/admin/redis/head.ts'
 import { type Move, moveOffRedis } from '../../../src/cli/admin/redis/move.ts'
 import type { Env } from '../../../src/core/env.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
+import { runningNode } from '../../server/running.ts'
 import { whyNoRedis } from '../../support/redis-server.ts'
 import { scratchDir } from '../command.ts'
 import { run } from '../in-process.ts'
@@ -16,6 +17,7 @@ beforeEach((context) => {
 })
 
 const IN_USE = { code: 'SKERRY_REDIS_STORE_IN_USE' }
+const DAY_NS = 86_400_000_000_000n
 
 async function frozen() {
   const redis = await frozenRedis('abd2df5e')
@@ -37,6 +39,21 @@ function waitingFor(meanwhile: () => Promise<unknown>): Env {
 
 test('a store of 0.8.0 moves off Redis whole, and Redis stays unchanged', () =>
   expectMovedWhole('abd2df5e'))
+
+test('after the move, an import does not revive an entry whose tombstone Redis may have purged', async () => {
+  const { move, data, expected } = await frozen()
+  const behind = machineEnv.now() - BigInt(expected.madeAt) + DAY_NS
+  const earlier = await runningNode({}, { ...machineEnv, now: () => machineEnv.now() - behind })
+  await earlier.state.set('notes/gone', 1)
+  const file = join(scratchDir(), 'old.ndjson')
+  await run(['export', file, '--url', earlier.url])
+
+  await move()
+  const { url, state } = await runningNode({ memory: false, data })
+  const { stderr } = await run(['import', file, '--url', url])
+  expect(stderr).toContain('left out\tnotes/gone')
+  expect(await state.get('notes/gone')).toBe(null)
+})
 
 test('a store is refused while a server is connected, also one without the lease', async () => {
   const { admin, move, data } = await frozen()
