@@ -11,7 +11,7 @@ export const GUARDS = {
     files: [
       'src/cluster/registry-copy.ts',
       'src/cluster/registry/former-keeper.ts',
-      'src/cluster/server/other-hosts.ts',
+      'src/cluster/server/{directory,other-hosts}.ts',
       'src/cli/cluster/stopped-registry.ts',
     ],
     tests: ['test/cluster/{copy-registry,former-keepers}.test.ts'],
@@ -26,12 +26,59 @@ export const GUARDS = {
       'src/features/accounts/server/hashing.ts',
       'src/features/accounts/server/import/{batch,checks,hashes,passwords}.ts',
       'src/features/accounts/client/account.ts',
+      'src/cli/admin/account-import/user.ts',
     ],
     tests: [
       'test/features/accounts/{access,addresses,codes,deletion,device,guests,move-guest,operator,options,suspensions}.test.ts',
       'test/features/accounts/import/*.test.ts',
       'test/rules/accounts.test.ts',
     ],
+  },
+  'user-limits': {
+    files: [
+      'src/features/accounts/server/{departed-guests,mailboxes,rate-limit,shares,token-buckets}.ts',
+      'src/features/files/server/quota.ts',
+      'src/server/sockets/memory.ts',
+    ],
+    tests: [
+      'test/features/accounts/{access,departed-guests,mailboxes,shares}.test.ts',
+      'test/rules/quotas.test.ts',
+      'test/server/socket-memory.test.ts',
+    ],
+  },
+  'safe-defaults': {
+    files: [
+      'src/server/options/{ignored,unsafe}.ts',
+      'src/server/access/{proxy,secret-json}.ts',
+      'src/server/trust/credentials.ts',
+    ],
+    tests: [
+      'test/server/{plain-token,unsafe}.test.ts',
+      'test/server/tokens/repeated-names.test.ts',
+      'test/events/peer-token.test.ts',
+      'test/rules/mistakes.test.ts',
+    ],
+  },
+  actions: {
+    files: [
+      'src/state/actions/{calls,covered,deliveries,effects,group,results,time-limits}.ts',
+      'src/state/transactions/{function-run,function-scope,memory,rounded}.ts',
+    ],
+    tests: [
+      'test/state/{actions,action-results,functions,grouped-calls,late-calls,transactions}.test.ts',
+      'test/server/devices/recovery/lost-calls.test.ts',
+    ],
+  },
+  deliveries: {
+    files: ['src/state/writes/delivery.ts'],
+    tests: ['test/state/{delivery,grouped-delivery,late-writes}.test.ts'],
+  },
+  imports: {
+    files: [
+      'src/features/transfer/server/revivals.ts',
+      'src/cli/transfer/import/{concurrent-writes,effects}.ts',
+    ],
+    tests: ['test/features/transfer/defaults.test.ts'],
   },
   migrations: {
     files: ['src/features/migrations/migrator.ts', 'src/features/migrations/server/*.ts'],
@@ -42,7 +89,7 @@ export const GUARDS = {
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
   },
   tasks: {
-    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{entries,ending}.ts'],
+    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{entries,ending,runner}.ts'],
     tests: ['test/features/tasks/{cron,guards,losses,running}.test.ts'],
   },
   presence: {
@@ -64,7 +111,7 @@ export const GUARDS = {
       'src/server/access/{access,readable,redaction,policy}.ts',
     ],
     tests: [
-      'test/server/tokens/{permissions,conditions,pitfalls,operators,withdrawn,expiry,file}.test.ts',
+      'test/server/tokens/{permissions,conditions,history,pitfalls,operators,withdrawn,expiry,file}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/state/write-guard.test.ts',
@@ -76,11 +123,11 @@ export const GUARDS = {
   },
   authentication: {
     files: [
-      'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache,token-file}.ts',
+      'src/server/tokens/{authentication,jwt,sessions,tokens,verified,file-cache,token-file,broken-file}.ts',
       'src/server/access/{host,origin}.ts',
     ],
     tests: [
-      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn,file,file-cache}.test.ts',
+      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn,file,file-cache,broken-file}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/features/users/revocation.test.ts',
@@ -95,10 +142,10 @@ export const GUARDS = {
     tests: ['test/server/tokens/{teams,claims}.test.ts', 'test/client/teams.test.ts'],
   },
   identity: {
-    files: ['src/client/identity.ts'],
+    files: ['src/client/{identity,requests}.ts'],
     tests: [
       'test/client/{identity,user-change}.test.ts',
-      'test/client/offline/{token-rotation,sign-out}.test.ts',
+      'test/client/offline/{token-rotation,sign-out,unknown-user}.test.ts',
     ],
   },
   postponed: {
@@ -111,7 +158,7 @@ export const GUARDS = {
       'src/features/users/server/accounts/invitations.ts',
       'src/features/users/server/admin/self-service.ts',
     ],
-    tests: ['test/features/users/{guards,sign-in,revocation,invitations}.test.ts'],
+    tests: ['test/features/users/{guards,sign-in,revocation,removed,invitations}.test.ts'],
   },
   tombstones: {
     files: [
@@ -128,12 +175,14 @@ export const GUARDS = {
   recovery: {
     files: [
       'src/server/devices/recovery/*.ts',
-      'src/state/action-pause.ts',
+      'src/state/{action-pause,lost-decisions}.ts',
+      'src/store/decisions.ts',
       'src/core/protocol/recovery-parser.ts',
       'src/client/offline/recovery/*.ts',
     ],
     tests: [
       'test/server/devices/recovery/{additions,advice,filters,guards,interrupted,outage,paused-actions,permissions,recovery}.test.ts',
+      'test/server/devices/recovery/{lost-calls,seals,witnesses}.test.ts',
       'test/features/postgres/action-pause.test.ts',
     ],
   },
@@ -159,12 +208,25 @@ export const GUARDS = {
     files: [
       'src/features/backup/server/{empty-start,rotation,unfinished-backups}.ts',
       'src/server/backup/users.ts',
+      'src/assembly/{restore,staging}.ts',
       'src/cli/admin/redis/{move,source}.ts',
     ],
     tests: [
       'test/cli/{rotation,encrypted-backup}.test.ts',
       'test/features/backup/{defaults,users}.test.ts',
       'test/cli/redis/move.test.ts',
+    ],
+  },
+  'continuous-backups': {
+    files: [
+      'src/features/backup/continuous/{catalog,chain,content,file-queue,replay,restore-plan}.ts',
+      'src/features/backup/continuous/{retention,run-writer,segment-log,sender}.ts',
+      'src/features/backup/server/{changed-users,check-options,codec,empty-start}.ts',
+      'src/store/backup/changes.ts',
+    ],
+    tests: [
+      'test/features/backup/{codec,continuous,continuous-safety,defaults}.test.ts',
+      'test/features/backup/sim/{continuous.seeds,endings}.test.ts',
     ],
   },
   encryption: {
@@ -175,12 +237,15 @@ export const GUARDS = {
     tests: ['test/client/offline/encryption.test.ts'],
   },
   files: {
-    files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],
-    tests: ['test/features/files/{access,retention,collection,permissions}.test.ts'],
+    files: [
+      'src/features/files/{attachments,collection}.ts',
+      'src/features/files/server/access.ts',
+    ],
+    tests: ['test/features/files/{access,retention,collection,permissions,shared}.test.ts'],
   },
   events: {
-    files: ['src/events/repair/{decommission,handoff}.ts'],
-    tests: ['test/events/{decommission*,repair,upkeep,edges}.test.ts'],
+    files: ['src/events/repair/{decommission,handoff}.ts', 'src/cluster/leave-check.ts'],
+    tests: ['test/events/{decommission*,leave,repair,upkeep,edges}.test.ts'],
   },
   publishers: {
     files: ['src/events/server/publishers.ts'],
@@ -194,6 +259,7 @@ export const GUARDS = {
     files: ['src/client/offline/outbox/*.ts'],
     tests: [
       'test/client/offline/{outbox,outbox-guards,delivery,refused,held,folding,clock,storage,takeover}.test.ts',
+      'test/client/offline/{call-order,guesses,same-write}.test.ts',
       'test/client/yjs/unloading.test.ts',
     ],
   },
