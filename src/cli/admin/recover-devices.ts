@@ -89,7 +89,7 @@ function totalOf({ counts }: DeviceRecoveryReport): number {
 
 function textOf(
   report: DeviceRecoveryReport,
-  { drop, dismiss, overwrite, wait }: DeviceFlags,
+  { drop, dismiss, overwrite, trust = [], wait }: DeviceFlags,
   heading: string,
 ): string {
   const { counts, changes, absent, erased, unseen, missing } = report
@@ -135,7 +135,7 @@ function textOf(
     !dismiss &&
       counts.skipped > 0 &&
       'The devices keep the skipped copies. Remove the cause and try again. A copy that its user may only read returns from the device of its author; if that is lost, --trust USER takes it. --dismiss discards them.',
-    ...(report.hasActions && !dismiss && !drop ? adviceOnActions(report) : []),
+    ...(report.hasActions && !dismiss && !drop ? adviceOnActions(report, trust) : []),
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&
@@ -157,13 +157,20 @@ function textOf(
 }
 
 /** Users may not write the effects of actions, and a permission for those would let them bypass the rules. */
-function adviceOnActions({ counts, changes }: DeviceRecoveryReport): (string | false)[] {
+function adviceOnActions(
+  { counts, changes }: DeviceRecoveryReport,
+  trust: readonly string[],
+): (string | false)[] {
   const skipped = changes.filter(({ outcome }) => outcome === 'skipped')
-  const users = new Set(skipped.map(({ user = '' }) => user))
-  const flags = [...users].map((user) => `--trust ${escapeLine(shellWord(user))}`).join(' ')
+  const users = [...new Set(skipped.map(({ user = '' }) => user))]
+  const flags = users.map((user) => `--trust ${escapeLine(shellWord(user))}`).join(' ')
+  const areTrusted = users.every((user) => trust.includes(user))
   return [
-    users.size > 0 &&
+    !areTrusted &&
       `Without the seal of their call, entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
+    areTrusted &&
+      users.length > 0 &&
+      '--trust takes no more. A sealed result that this node can’t open always stays skipped. Once the effects of its call are back, and you need no other skipped copy, discard them with --dismiss.',
     counts.added + counts.changed + counts.deleted > 0 &&
       'Recovered entries pass no action. If an action or a job of the app has run since the loss, check that nothing was booked or numbered twice.',
   ]

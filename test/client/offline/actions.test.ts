@@ -480,7 +480,10 @@ test('after an empty start, the copy of a call needs --trust like its effects, a
   expect(await node.recover()).toMatchObject(said(1, skipped))
   expect(await node.state.keys()).toEqual([])
   const added = /lacks the key.*\nDone: 3 added, 1 skipped\.[^]*Recovered entries pass no action/
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, added))
+  const trusted = await node.recover('--trust', 'ada')
+  expect(trusted).toMatchObject(said(1, added))
+  expect(trusted).toMatchObject(said(1, /--trust takes no more[^\n]*--dismiss/))
+  expect(trusted).not.toMatchObject(said(1, /add: --trust/))
   expect(await shownBy(node.state)).toEqual({ a: { by: 'ada' }, left: 9 })
   await node.recover('--dismiss')
   await node.ask('recover', '--resume', '--force')
