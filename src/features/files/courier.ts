@@ -185,12 +185,14 @@ export class Courier {
 
   async #want(job: Job): Promise<void> {
     if (!this.#context.ledger.open.has(job.name)) return this.#end(job)
-    const { complete } = await this.#ask(job, { does: job.answered ? 'inquire' : 'want' })
+    const does = job.answered ? 'inquire' : 'want'
+    const { complete, isClaimed } = await this.#ask(job, { does })
     if (job.answered && !complete) return this.#end(job)
     job.answered?.(true)
     job.isLacking = !complete
     if (job.isLacking) this.#context.changed()
-    if (!complete) confirmLoss(this.#context.ledger, job.name).catch(this.#context.failed)
+    if (!complete && !isClaimed)
+      confirmLoss(this.#context.ledger, job.name).catch(this.#context.failed)
     // Keep the job known until the file is here, so that the peer is asked once.
     if (this.#lanes[job.lane].delete(job) && complete) this.#coming.add(job.name)
   }

@@ -130,8 +130,12 @@ export class Exchange {
     const { does, path, file } = request
     const { attachments, uploads, ledger, env } = this.#context
     const { nodeId } = this.#link.peer!
-    if (does === 'want' || does === 'inquire')
-      return { received: 0, complete: await this.#wanted(request) }
+    if (does === 'want' || does === 'inquire') {
+      // Look for the claim first, since the arrival of the file removes it.
+      const isClaimed = (await ledger.list('claim', file)).some((claim) => claim.path === path)
+      const complete = await this.#wanted(request)
+      return { received: 0, complete, ...(isClaimed && !complete && { isClaimed }) }
+    }
     if (!this.#takes(path) && !(does === 'piece' && this.courier.expects(path, file)))
       throw skerryError('FORBIDDEN', nodeId, 'write', path)
     if (does === 'claim') {

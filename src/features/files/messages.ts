@@ -2,7 +2,16 @@ import { type Packable, readTuple } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
 import { FILE_HASH, MAX_PIECE_BYTES, type UploadProgress } from '../../core/file.ts'
 import { assertKey, pathFault } from '../../core/path.ts'
-import { bytes, count, flag, nullable, record, text, texts } from '../../sync/protocol/fields.ts'
+import {
+  bytes,
+  count,
+  flag,
+  nullable,
+  optional,
+  record,
+  text,
+  texts,
+} from '../../sync/protocol/fields.ts'
 import type { FileMessage } from '../../sync/protocol/messages.ts'
 import type { Piece } from './uploads.ts'
 
@@ -24,6 +33,8 @@ export interface Request extends Piece {
 export interface Answer extends UploadProgress {
   /** The code of the error, if the peer refuses. */
   readonly refusal?: string | undefined
+  /** For `want`: set if the peer lacks the file, but has a claim whose writer may still send it. */
+  readonly isClaimed?: boolean | undefined
 }
 
 const request = record<Request>({
@@ -35,7 +46,12 @@ const request = record<Request>({
   bytes,
   reads: texts,
 })
-const answer = record<Answer>({ received: count, complete: flag, refusal: nullable(text) })
+const answer = record<Answer>({
+  received: count,
+  complete: flag,
+  refusal: nullable(text),
+  isClaimed: optional(flag),
+})
 
 export type Asked = Pick<Request, 'does' | 'path' | 'file'> & Partial<Request>
 

@@ -1,11 +1,13 @@
 // A node goes back in time. Its peers give back the entries, but not the files that they never had.
 import { cpSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import type { Server } from '../../../src/index.ts'
 import { checkData } from '../../../src/store/backup/check.ts'
 import { restingBackup, writeBackup } from '../../../src/server/backup/backup.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
+import { Line } from './line.ts'
 import { arrives, onDisk, PATIENT, photo, stored } from './scene.ts'
 
 const losses = (node: Server) =>
@@ -131,5 +133,38 @@ test(
     await arrives(office, 'checks/door', door)
     const named = () => losses(office).flatMap(({ paths }) => paths)
     await expect.poll(named, PATIENT).toEqual(['articles/patched', 'articles/replaced'])
+  },
+)
+
+test(
+  'a file that a device has yet to send is no loss, while a follower refills its restored leader',
+  PATIENT,
+  async () => {
+    const dir = scratchDir()
+    let office = await onDisk({ id: 'office' })
+    await office.state.set('articles/desk', 1)
+    await office.backupTo(`${dir}/backup`)
+    const port = Number(new URL(office.url).port)
+    const line = await Line.to(office, onTestFinished)
+    const shop = await onDisk({ leader: line.url })
+    await has(shop, 'articles/desk')
+    await office.close()
+    // On a slow line, the claim to the last file waits behind the others.
+    line.bytesPerSecond = 100_000
+    for (const name of ['roof', 'wall']) await stored(shop, `checks/${name}`, 2_000_000)
+    await connected(shop.url).set('checks/door', { photo: photo().file })
+
+    await restoreBackup(`${dir}/backup`, `${dir}/data`)
+    office = await onDisk({ data: `${dir}/data`, port })
+    await has(office, 'checks/door')
+    // The office asks for one of the three files in each round trip.
+    for (let round = 0; round < 4; round++) {
+      await office.state.set(`there/${round}`, 1)
+      await has(shop, `there/${round}`)
+      await shop.state.set(`back/${round}`, 1)
+      await has(office, `back/${round}`)
+    }
+    expect(office.status().fileTransfers?.awaited).toBeGreaterThan(0)
+    expect(losses(office)).toEqual([])
   },
 )
