@@ -113,9 +113,10 @@ export class Attachments {
     return [...files]
   }
 
-  /** Records the bearer's claims on the files that an entry lacks. */
-  async claimMissing(bearer: Bearer, { path, data }: Entry): Promise<void> {
-    for (const file of filesIn(data))
+  /** Records the bearer's claims on those of the files that the entry at `path` refers to, and lacks. */
+  async claimMissing(bearer: Bearer, path: string, files: readonly string[]): Promise<void> {
+    const referred = new Set(filesIn((await this.#context.store.read(path))?.data))
+    for (const file of files.filter((each) => referred.has(each)))
       if ((await this.sizeAt(path, file)) === undefined) await this.claim(bearer, path, file)
   }
 

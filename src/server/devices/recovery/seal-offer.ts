@@ -88,12 +88,17 @@ export class SealOffer {
     return isDropped ? 'reread' : 'release'
   }
 
-  /** Another device may have returned a later version of an entry first, without having the file of this call. */
+  /**
+   * Another device may have returned a later version of an entry first, without having the file of this call. Only the
+   * files in the call's arguments are claimed, since anybody may have written the entry's other references.
+   */
   async #claimFiles(writer: Principal, copies: readonly Copy[]): Promise<void> {
-    const { store, files } = this.#parts
+    const { state, files } = this.#parts
+    const calls = copies.filter(({ path }) => state.parts.rules.actions.at(path))
+    const passed = new Set(calls.flatMap(({ data }) => filesIn(data)))
     for (const { path, data } of copies) {
-      const entry = filesIn(data).length > 0 ? await store.read(path) : undefined
-      if (entry) await files()?.claimFiles(writer, entry)
+      const hashes = filesIn(data).filter((hash) => passed.has(hash))
+      if (hashes.length > 0) await files()?.claimFiles(writer, path, hashes)
     }
   }
 

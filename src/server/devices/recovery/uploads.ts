@@ -12,8 +12,8 @@ const STALL_MS = 60_000
 export interface RecoveryFiles {
   /** Resolves to false if the node lacks a file that this entry refers to. */
   hasFiles(entry: Entry): Promise<boolean>
-  /** Lets a writer supply the files that this entry lacks, as if the writer had added their references. */
-  claimFiles(writer: Writer, entry: Entry): Promise<void>
+  /** Lets a writer supply those of the files that the entry at `path` lacks, as if it had added their references. */
+  claimFiles(writer: Writer, path: string, hashes: readonly string[]): Promise<void>
   /** Lists the hashes of files that entries lack, and whose references this writer has added. */
   listAwaitedFiles(writer: Writer, limit: number): Promise<string[]>
 }

@@ -86,6 +86,28 @@ test('a recovered call does not attach a file that its caller may not read', asy
   expect(await outcome(node, 'seats/1', file, 'eve')).toBe('FILE_NOT_HERE')
 })
 
+test('a recovered call does not attach a file that another user has named in its entry', async () => {
+  const node = await openNode()
+  const boss = deviceOf('boss')
+  const file = await node.server.putFile(photo().blob)
+  await node.state.set('bills/secret', { file })
+  const eve = await deviceOf('eve').visit(node)
+  await runAction(eve, 'sell/*', attach, { path: 'seats/1', file })
+  await eve.sync.caughtUp()
+  await eve.close()
+  const restore = await node.backup()
+  const client = await boss.visit(node)
+  await runAction(client, 'sell/*', attach, { path: 'seats/1' })
+  await client.sync.caughtUp()
+  await restore()
+  await boss.visit(node)
+  const recovering = node.recover()
+  await expect.poll(() => node.dataAt('seats/1')).toEqual({ file, isPaid: true })
+  await boss.start()
+  await recovering
+  expect(await outcome(node, 'seats/1', file, 'eve')).toBe('FILE_NOT_HERE')
+})
+
 test('a device sends a photo again that reached the node after the backup of its entry', async () => {
   const node = await openNode()
   const ada = deviceOf('ada')
