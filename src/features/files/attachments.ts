@@ -3,6 +3,7 @@ import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import { filesIn } from '../../core/file.ts'
 import { covers, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Annotation } from '../../store/store.ts'
 import type { Bearer, FileContext } from './context.ts'
@@ -100,17 +101,21 @@ export class Attachments {
 
   /** Lists the files of the bearer's open claims, as far as their entries still refer to them. */
   async listAwaited({ owner }: Bearer, limit: number): Promise<string[]> {
-    const { ledger, store } = this.#context
+    const { ledger, store, env } = this.#context
     if (ledger.claimsOf(owner) === 0) return []
-    const claims = [...ledger.open.values()].filter(
-      (fact) => fact.kind === 'claim' && fact.owner === owner,
-    )
+    const byPath = new Map<string, Set<string>>()
+    for (const fact of ledger.open.values())
+      if (fact.kind === 'claim' && fact.owner === owner)
+        byPath.set(fact.path!, (byPath.get(fact.path!) ?? new Set<string>()).add(fact.file))
     const files = new Set<string>()
-    for (const { path, file } of claims) {
-      if (files.size === limit) break
-      if ((await store.read(path!))?.data?.includes(file)) files.add(file)
+    const slice = new TimeSlice(env)
+    for (const [path, claimed] of byPath) {
+      if (files.size >= limit) break
+      if (slice.isOver) await slice.next()
+      for (const file of filesIn((await store.read(path))?.data))
+        if (claimed.has(file)) files.add(file)
     }
-    return [...files]
+    return [...files].slice(0, limit)
   }
 
   /** Records the bearer's claims on those of the files that the entry at `path` refers to, and lacks. */

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type Client, defineAction, runAction } from '../../../../src/client.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { arrives, outcome, photo, tokenOf } from '../../../features/files/scene.ts'
@@ -122,4 +122,17 @@ test('a device sends a photo again that reached the node after the backup of its
   expect(await outcome(node, 'notes/1', file, 'boss')).toBe('FILE_NOT_HERE')
   await ada.visit(node)
   await expect.poll(() => outcome(node, 'notes/1', file, 'boss')).toBe('whole')
+})
+
+test('a device’s connection costs one read of an entry, however many of its files are awaited', async () => {
+  const node = await openNode()
+  const ada = deviceOf('ada')
+  const client = await ada.visit(node)
+  await client.set('notes/album', { files: Array.from({ length: 20 }, () => photo(1).file) })
+  await client.close()
+  const restore = await node.backup()
+  await restore()
+  const read = vi.spyOn(node.server.store, 'read')
+  await deviceOf('ada').visit(node)
+  expect(read.mock.calls.filter(([path]) => path === 'notes/album')).toHaveLength(1)
 })
