@@ -182,7 +182,7 @@ export const GUARDS = {
     ],
     tests: [
       'test/server/devices/recovery/{additions,advice,filters,guards,interrupted,outage,paused-actions,permissions,recovery}.test.ts',
-      'test/server/devices/recovery/{lost-calls,seals,witnesses}.test.ts',
+      'test/server/devices/recovery/{files,lost-calls,seals,witnesses}.test.ts',
       'test/features/postgres/action-pause.test.ts',
     ],
   },
