@@ -91,7 +91,7 @@ describe('a refused write', () => {
     const other = await outboxOf(() => ({ ...refusal('NOT_FOUND', 404), waiting: [1] }), storage)
     await other.pass()
     await outbox.refresh()
-    expect(await written).toMatchObject({ outcome: 'written' })
+    expect(await written).toMatchObject({ outcome: 'pending' })
     expect(outbox.refused.map(({ write, held }) => [write.path, held])).toEqual([['b', undefined]])
   })
 

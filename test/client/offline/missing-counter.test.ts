@@ -11,6 +11,18 @@ test('a node without peers refuses an addition to an entry that never existed', 
   expect(await node.state.get(TASK)).toBeNull()
 })
 
+test('a batch with such an addition is pending, and its other writes are made', async () => {
+  const node = await runningNode()
+  const client = await (await awayFrom(node)).visit(node)
+  const results = await client.batch([
+    { op: 'add', path: TASK, data: { votes: 2 } },
+    { op: 'set', path: 'votes/1', data: 2 },
+  ])
+  expect(results).toMatchObject([{ outcome: 'pending' }, { outcome: 'pending' }])
+  await expect.poll(() => client.sync.state.refused).toMatchObject([{ write: { path: TASK } }])
+  expect((await node.state.get('votes/1'))?.data).toBe(2)
+})
+
 test('such an addition waits on its device, and counts once another has delivered the entry', async () => {
   const node = await runningNode()
   const ada = await awayFrom(node)

@@ -418,7 +418,7 @@ export class Outbox {
     if (isYjsChunk(partsOf(write)[0]!.data)) throw Object.assign(error, { retried: true })
     const refused = this.refused.find((each) => isSameWrite(each.write, write))
     // Another tab has delivered the batch, and only its last addition waits for an entry.
-    if (refused && refused.write.kind !== write.kind) return 'written'
+    if (refused && refused.write.kind !== write.kind) return 'pending'
     const isRetried = await this.#hold(write).catch((failure: unknown) => {
       this.#report(failure)
       return refused !== undefined && (isRetryable(refused) || isShared(refused))

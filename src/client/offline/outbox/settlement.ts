@@ -65,7 +65,8 @@ export function settlementOf(
         else refused.push({ write: part, error: refusalOf(error), batch: write })
       }
       if (partly) overruled.push({ write, partly })
-      outcomes.set(write.stamp, 'written')
+      // An error would have the caller repeat the parts that are written.
+      outcomes.set(write.stamp, 'pending')
     }
   }
   return verdict
