@@ -34,7 +34,7 @@ export interface ClientOptions<Kept extends string | KeptList = string | KeptLis
    * connect(url, { token: () => localStorage.token, onToken: ({ token }) => (localStorage.token = token) })
    */
   readonly onToken?: (signedIn: SignedIn, node: string) => unknown
-  /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
+  /** The WebSocket class. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
    * Enables offline mode, which keeps what is read and queues writes while disconnected. A string names the local

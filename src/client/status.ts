@@ -83,7 +83,7 @@ export interface SyncState {
   readonly results?: readonly CallResult[]
   /**
    * The number of entries that the node has lost, as by a restore, and that this device keeps for
-   * `skerry recover --devices`. No read shows them. Only `erase({ unsent: true })` discards them.
+   * `skerry recover --devices`. No read shows them. The app discards them only by `erase({ unsent: true })`.
    * Absent until the storage is open.
    */
   readonly setAside?: number | undefined
