@@ -6,7 +6,6 @@ import { test } from 'node:test'
 import { createServer } from 'skerry'
 import { connect } from 'skerry/client'
 import { LinkProxy } from 'skerry/testing'
-import { WebSocket } from 'ws'
 import { writeAccessFiles } from './access.ts'
 import { addTask, keepTeam, type Paths } from './page/tasks.ts'
 
@@ -17,9 +16,8 @@ test('offline edits merge, and only members can write', { timeout: 60_000 }, asy
   const node = await createServer({ memory: true, port: 0, tokenFile })
   await node.listen()
   const proxy = await LinkProxy.open(node.url)
-  const options = { offline: true, WebSocket }
-  const ada = connect<Paths>(node.url, { ...options, directory: join(folder, 'ada') })
-  const bob = connect<Paths>(proxy.url, { ...options, directory: join(folder, 'bob') })
+  const ada = connect<Paths>(node.url, { offline: true, directory: join(folder, 'ada') })
+  const bob = connect<Paths>(proxy.url, { offline: true, directory: join(folder, 'bob') })
   t.after(async () => {
     for (const each of [ada, bob, node, proxy]) await each.close()
     rmSync(folder, { recursive: true })

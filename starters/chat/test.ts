@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect } from 'skerry/client'
 import { LinkProxy } from 'skerry/testing'
-import { WebSocket } from 'ws'
 import { roles } from './access.ts'
 import { writeTokenFile } from './hosting.ts'
 import { createChat } from './node.ts'
@@ -49,7 +48,7 @@ test('late messages are unread, and nobody writes as another', { timeout: 60_000
     await call('sign-up/email', { name, email: `${name}@example.com`, password: randomUUID() })
     await call(/verify-email\S+/.exec(await mail)![0])
     const { token, user } = await call('skerry-token')
-    const options = { offline: true, directory: join(folder, name), WebSocket }
+    const options = { offline: true, directory: join(folder, name) }
     const client = connect<Paths>(url, { ...options, token })
     clients.push(client)
     return { id: user.id as string, call, client }

@@ -6,7 +6,6 @@ import { test } from 'node:test'
 import { createServer } from 'skerry'
 import { connect } from 'skerry/client'
 import { LinkProxy } from 'skerry/testing'
-import { WebSocket } from 'ws'
 import { type Paths, retrySales, sell } from './page/sales.ts'
 
 test('a sale made offline outlives a restart, and counts once', { timeout: 60_000 }, async (t) => {
@@ -15,7 +14,7 @@ test('a sale made offline outlives a restart, and counts once', { timeout: 60_00
   await shop.state.set('stock/tea', { left: 10 })
   const line = await LinkProxy.open(shop.url)
   const directory = mkdtempSync(join(tmpdir(), 'till-'))
-  const open = () => connect<Paths>(line.url, { offline: true, directory, WebSocket })
+  const open = () => connect<Paths>(line.url, { offline: true, directory })
   line.cut()
   let till = open()
   t.after(async () => {
@@ -45,7 +44,7 @@ test('a refused sale is booked at the next connection', { timeout: 60_000 }, asy
   await shop.state.set('stock/tea', { left: 10 })
   const line = await LinkProxy.open(shop.url)
   const directory = mkdtempSync(join(tmpdir(), 'till-'))
-  const till = connect<Paths>(line.url, { offline: true, directory, WebSocket })
+  const till = connect<Paths>(line.url, { offline: true, directory })
   retrySales(till)
   t.after(async () => {
     await till.close()
@@ -74,7 +73,7 @@ test("a refused sale is not booked with the next user's rights", { timeout: 60_0
   const shop = await createServer({ memory: true, port: 0, tokenFile })
   await shop.listen()
   const open = (token: string) =>
-    connect<Paths>(shop.url, { offline: true, device: true, token, directory, WebSocket })
+    connect<Paths>(shop.url, { offline: true, device: true, token, directory })
   let till = open(tokens[0].token)
   t.after(async () => {
     await till.close()

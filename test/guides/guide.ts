@@ -89,7 +89,7 @@ export function project(): string {
     join(packed ?? join(root, 'node_modules'), 'better-auth'),
     join(dir, 'node_modules', 'better-auth'),
   )
-  for (const name of ['ws', 'standardwebhooks', 'nodemailer', 'yjs', 'zod'])
+  for (const name of ['standardwebhooks', 'nodemailer', 'yjs', 'zod'])
     symlinkSync(join(root, 'node_modules', name), join(dir, 'node_modules', name))
   symlinkSync(join(root, 'dist'), join(dir, 'dist'))
   symlinkSync(join(root, 'node_modules/.bin/esbuild'), join(bin, 'esbuild'))
