@@ -280,6 +280,6 @@ test("a peer's permissions are enforced, whatever it sends", PATIENT, async () =
   for (const does of ['want', 'claim', 'piece'])
     expect(await ask(does, 'secret/a')).toMatchObject({ refusal: 'SKERRY_FORBIDDEN' })
   await ask('claim', 'open/a')
-  for (const does of ['piece', 'want'])
-    expect(await ask(does, 'open/a')).toEqual({ received: 0, complete: false })
+  expect(await ask('piece', 'open/a')).toEqual({ received: 0, complete: false })
+  expect(await ask('want', 'open/a')).toEqual({ received: 0, complete: false, isClaimed: true })
 })
