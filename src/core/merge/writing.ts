@@ -252,11 +252,12 @@ export class EntryWriter {
     if (!isObject(data)) return undefined
     const joined = joinEntries(this.#entry, earlier, hash)
     const version = versionIn(joined)
-    const assigned = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
-    // Spare a counter that differs only by additions: setting it in the future would erase those of other nodes.
+    const assignedAt = createAssignmentFinder(version)
+    const ownAssignedAt = createAssignmentFinder(versionIn(this.#entry))
+    // Spare a counter that differs only by additions: setting it in the future would erase those of other nodes, and
+    // this node's own that a restore has lost.
     const set = changesOf(version, data, new Map()).set.filter(
-      (key) =>
-        clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
+      (key) => clock.isAhead(assignedAt(key)) && assignedAt(key) > ownAssignedAt(key),
     )
     if (set.length === 0) return undefined
     const [tree, own] = [new FieldTree(version.object), new FieldTree(data)]
@@ -407,4 +408,14 @@ export function restampedMergeMetadata(
   if (entry.members === undefined) return undefined
   const version = restampedVersion(plain(versionIn(entry)), floor, timestamp)
   return mergedEntry(entry.path, paged(version), timestamp)
+}
+
+/** Returns a function that finds the timestamp of the last assignment of a field, or of anything within it. */
+function createAssignmentFinder(version: Version): (key: string) => bigint {
+  const within = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
+  return (key) => {
+    const inner = within.get(key) ?? 0n
+    const { stamp } = lastAssignment(version, key)
+    return inner > stamp ? inner : stamp
+  }
 }

@@ -65,3 +65,25 @@ test.each(LATER)(
     expect(await meet(a, fast)).toBe(data)
   },
 )
+
+test('a restored node gets its lost additions back, though the entry is dated ahead', async () => {
+  const wrong = new VirtualEnv()
+  wrong.stepClock(YEAR_MS)
+  const created = await (await shop('fast', wrong)).set('{"left":10}')
+  const backedUp = async () => {
+    const env = new VirtualEnv()
+    env.stepClock(YEAR_MS + 1000)
+    const office = await shop('office', env)
+    await office.take(created)
+    await office.add('{"left":-1}')
+    env.stepClock(-YEAR_MS)
+    await office.add('{"left":-1}')
+    await office.store.restamp()
+    return office
+  }
+  const lost = await backedUp()
+  await lost.add('{"left":-5}')
+  const restored = await backedUp()
+  await restored.take(await lost.entry())
+  expect(restored.left()).toBe(3)
+})
