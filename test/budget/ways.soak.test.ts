@@ -103,7 +103,7 @@ test('events and bodies of the cluster stay within the heap', PATIENCE, async ()
     ['events', '['.repeat(4_000_000) + ']'.repeat(4_000_000), 201],
     ['events/batch', `[{"event":${many}}]`, 201],
     ['events/batch', `[{"event":1,"key":${many}}]`, 400],
-    ['events/batch', `{${'"a":1,'.repeat(1_300_000)}"event":1}`, 201],
+    ['events/batch', `{${'"a":1,'.repeat(1_300_000)}"event":1}`, 400],
     ['events/batch', many, 413],
     ['events/batch', '1\n'.repeat(4_000_000), 413],
     ['events/replicas', `[{"data":${many},"more":${many}}]`, 413],
