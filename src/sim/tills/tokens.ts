@@ -222,10 +222,16 @@ class RotatingTokens {
     network.cut(Infinity)
   }
 
-  async #catchUp({ client, token }: Tab): Promise<void> {
+  async #catchUp(tab: Tab): Promise<void> {
+    const { client, token } = tab
+    const wasNamed = this.#journal.namedTokens.has(token)
     const made = this.#journal.ownedBy(token).filter((write) => write.client === client)
     const isCaughtUp = await unlessRefused(client.sync.caughtUp().then(() => true))
-    const left = isCaughtUp && made.find(isWaiting)
+    // Another tab may name the replaced token just as the call ends. Its writes then follow with the next move.
+    const isRaced =
+      !wasNamed && tab.token !== token && this.#tabs.some((other) => other?.token === token)
+    const left =
+      isCaughtUp && made.find((write) => isWaiting(write) && !(isRaced && write.token === token))
     if (left) this.#world.fail('sales', `caughtUp() resolves before ${left.path} is sent`)
   }
 
