@@ -168,7 +168,9 @@ const onDisk = async () =>
 test('long messages on many sockets at once stay within the heap', PATIENCE, async () => {
   const node = await onDisk()
   const entry = `{"kept":${SHORT},"text":"${'x'.repeat(9_000_000)}"}`
-  await Promise.all(TIMES.map(() => tell(node, `"op":"set","path":"a","data":${entry}`)))
+  const message = `{"id":1,"op":"set","path":"a","data":${entry}}`
+  // The node drops the sockets beyond one caller's share, and a client then connects again.
+  await Promise.all(TIMES.map(() => expect.poll(() => node.tell(message)).toMatch(RESULT)))
 })
 
 test('bursts of short messages on many sockets stay within the heap', PATIENCE, async () => {
