@@ -79,7 +79,7 @@ const recover = ({ url }: Server, ...flags: string[]) =>
 const transact = ({ state }: Server) =>
   state.transaction(() => [{ op: 'set', path: 'probe', data: 1 }])
 
-test('the node keeps the effects of its calls, and runs none of them again', async () => {
+test('the node keeps the writes of its calls, and runs none of them again', async () => {
   const node = await startHall(await unpack('hall'))
   expect(await node.state.list('*/*')).toHaveLength(14)
   for (const ticket of [1, 2, 3, 4]) {

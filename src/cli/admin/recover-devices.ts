@@ -170,7 +170,7 @@ function adviceOnActions(
       `Without the seal of their call, entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
     areTrusted &&
       users.length > 0 &&
-      '--trust takes no more. A sealed result that this node can’t open always stays skipped. Once the effects of its call are back, and you need no other skipped copy, discard them with --dismiss.',
+      '--trust takes no more. A sealed result that this node can’t open always stays skipped. Once the writes of its call are back, and you need no other skipped copy, discard them with --dismiss.',
     counts.added + counts.changed + counts.deleted > 0 &&
       'Recovered entries pass no action. If an action or a job of the app has run since the loss, check that nothing was booked or numbered twice.',
   ]

@@ -34,7 +34,7 @@ const UNREADABLE =
 const FOREIGN =
   'it is from another node, or from a time when this one ran without its data; --foreign takes it'
 const REFILTERED = 'a write filter would change the copy'
-const CALL = 'it is the call of an action, whose effects need --trust too'
+const CALL = 'it is the call of an action, whose writes need --trust too'
 const RECOVERABLE = 'it can be recovered, so --dismiss keeps it'
 
 export interface OfferParts {

@@ -13,7 +13,7 @@ import type { UploadParts } from './uploads.ts'
 import type { Witnesses } from './witnesses.ts'
 
 const UNOPENED =
-  'this node lacks the key of the call’s sealed result, so its effects can return only as copies, by --trust'
+  'this node lacks the key of the call’s sealed result, so its writes can return only as copies, by --trust'
 
 export interface SealParts extends OfferParts, UploadParts {
   readonly keys: StoreKeys
