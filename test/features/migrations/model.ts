@@ -125,8 +125,11 @@ export class Model {
     ).toEqual(wanted)
     if (stop === undefined) return
     const { done, status, state, address, place, _pair_status } = stop
-    if (isRetired) expect(done ?? address ?? _pair_status, about).toBeUndefined()
-    else expect(agree(0, done, status) && address === place?.street, about).toBe(true)
+    // A node without the step has set the old field, and a retired one has patched the new. Both values then stay.
+    const isColliding =
+      address && place?.street && address !== place.street && !stop['_pair_place_street']
+    if (!isRetired) expect(agree(0, done, status) && address === place?.street, about).toBe(true)
+    else if (!isColliding) expect(done ?? address ?? _pair_status, about).toBeUndefined()
     if (this.#newest > 1) expect(agree(1, status, state), about).toBe(true)
   }
 
