@@ -51,7 +51,7 @@ test.each([{ 'team.ada:keys': { has: '{sub}' } }, { 'team.{sub}:keys': { has: 'a
     })
     const { url, state } = await runningNode({ tokenFile })
     for (const ada of [true, false, null])
-      await state.set(`tasks/${ada}`, { team: { ada: { ada } } })
+      await state.set(`tasks/${ada ?? 'none'}`, { team: { ada: { ada } } })
     const client = connected(url, { token: tokenOf('ada') })
     expect(names(await client.list('tasks/*'))).toBe('true')
     await expect(client.set('tasks/false', { team: { ada: { ada: true } } })).rejects.toMatchObject(
