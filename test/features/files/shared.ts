@@ -79,5 +79,8 @@ export async function expectFlatReferences(node: Server, few: number, many: numb
   }
   const work = await workBeside(few)
   expect(work.commits).toBe(1)
-  expect(await workBeside(many)).toEqual(work)
+  const { commits, records } = await workBeside(many)
+  expect(commits).toBe(1)
+  // On PostgreSQL, a server's own rounds read a few records meanwhile. A search would read one for each entry.
+  expect(records).toBeLessThan(work.records + few)
 }
