@@ -30,6 +30,7 @@ export class Tickets {
   readonly all = new Map<string, Ticket>()
   readonly #world: World
   readonly #ticketsByKey = new Map<string, string>()
+  readonly #cancelledPaths = new Set<string>()
 
   constructor(world: World) {
     this.#world = world
@@ -45,17 +46,21 @@ export class Tickets {
 
   /** Records that somebody has asked to cancel or replace whatever task the path has. */
   noteCancelRequest(path: string): void {
+    this.#cancelledPaths.add(path)
     for (const ticket of this.all.values()) if (ticket.path === path) ticket.cancelled ??= 'late'
   }
 
   /** Follows the commits of the node that runs the tasks. */
-  noteChange({ entry, before, after }: Change): void {
+  noteChange({ entry, before, after, from }: Change): void {
     if (!isTaskPath(entry.path)) return
     const old = readTask(before?.data)
     const now = readTask(after?.data)
     if (now) this.all.get(now.ticket)!.hasArrived = true
     if (old && old.ticket !== now?.ticket && old.tries === undefined)
       this.all.get(old.ticket)!.cancelled = 'in time'
+    // The shop's cancel of an earlier task may be dated after the office has set this one.
+    if (old && !now && from !== '' && this.#cancelledPaths.has(entry.path))
+      this.all.get(old.ticket)!.cancelled ??= 'late'
   }
 
   /** Returns a function that takes the account back to now, as a restore does with the data. */
