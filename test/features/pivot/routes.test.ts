@@ -37,8 +37,15 @@ test('a call has its key pulled, and is answered after 4 s at the latest', async
   await app.ready()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
+  const started = vi.spyOn(globalThis, 'setTimeout')
+  const cleared = vi.spyOn(globalThis, 'clearTimeout')
   await app.inject('/_pivot/synchronize/pivot?key=rooms/*').then(() => pass())
-  expect([peer.sent('GET /activity'), vi.getTimerCount()]).toEqual([['GET /activity/rooms'], 0])
+  expect(peer.sent('GET /activity')).toEqual(['GET /activity/rooms'])
+  // Idle connections of other files in this process set timers too.
+  const own = started.mock.calls.findIndex(([, ms]) => ms === 4000)
+  expect(cleared.mock.calls.flat()).toContain(started.mock.results[own]!.value)
+  started.mockRestore()
+  cleared.mockRestore()
   const isAsked = new Promise<void>((asked) => (peer.answer = () => new Promise(() => asked())))
   const statuses: number[] = []
   const answered = app.inject('/_pivot/pivot').then(({ statusCode }) => statuses.push(statusCode))
