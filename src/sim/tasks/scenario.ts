@@ -1,5 +1,6 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
+import { doubtfulCounts } from '../../core/merge/merge.ts'
 import { Indexes } from '../../features/indexes/indexes.ts'
 import { type AnyTask, type DeclaredTask, INDEXED_FIELDS } from '../../features/tasks/definition.ts'
 import { Scheduler } from '../../features/tasks/scheduler.ts'
@@ -295,7 +296,10 @@ class Office {
       else world.fail('progress', `${path} is still there, and is not reported`)
     }
     const [total] = await readAll<{ runs: number }>(TOTAL)
-    this.#tickets.checkOutcomes(await readAll<string>('receipts/*'), total!.runs, reported)
+    // A wrong clock and a restore can leave the counter uncertain, which the status reports.
+    const isUncertain = doubtfulCounts(node.disk.shown(TOTAL)!).length > 0
+    const receipts = await readAll<string>('receipts/*')
+    this.#tickets.checkOutcomes(receipts, isUncertain ? undefined : total!.runs, reported)
 
     const ticks = await readAll<number>('ticks/*')
     if (new Set(ticks).size < ticks.length) world.fail('once', 'a time of the cron has run twice')

@@ -90,13 +90,19 @@ export class Tickets {
   /**
    * Checks the data after all faults have ended.
    * @param receipts the ticket of each committed `run`
+   * @param total the counter to which each `run` adds 1; undefined if it is uncertain
    * @param reported the paths of the tasks that the operator has been told of
    */
-  checkOutcomes(receipts: readonly string[], total: number, reported: ReadonlySet<string>): void {
+  checkOutcomes(
+    receipts: readonly string[],
+    total: number | undefined,
+    reported: ReadonlySet<string>,
+  ): void {
     const world = this.#world
     const repeated = receipts.find((name, at) => receipts.indexOf(name) !== at)
     if (repeated) world.fail('once', `the writes of ${repeated} have committed twice`)
-    if (total !== receipts.length) world.fail('once', `${receipts.length} runs have added ${total}`)
+    if (total !== undefined && total !== receipts.length)
+      world.fail('once', `${receipts.length} runs have added ${total}`)
     for (const [name, { path, hasArrived, cancelled, key }] of this.all) {
       const hasRun = receipts.includes(name)
       if (hasRun && key === undefined) world.fail('key', `${name} has ended without its effect`)
