@@ -218,9 +218,11 @@ export class EntryWriter {
     if (range) return [[range.first, range.last].includes(write.stamp) ? 'known' : 'overruled']
     if (amounts && this.#entry.data === null && write.isMissing) {
       const outcome = whole.stamp === 0n ? 'written' : 'overruled'
-      // A revert can bring back a deleted entry. One that never was would leave the addition unseen, as a success.
-      const mayCome = outcome === 'overruled' || !write.isAtOnlyNode
-      const mayWait = mayCome && !write.isFiltered && version.fields.size <= MAX_CHANGED_FIELDS
+      // The addition waits only if its entry can still arrive: by a revert if it was deleted, or else from a peer.
+      // Without either, the caller would be told of a success that no read shows.
+      const entryMayArrive = outcome === 'overruled' || !write.isAtOnlyNode
+      const mayWait =
+        entryMayArrive && !write.isFiltered && version.fields.size <= MAX_CHANGED_FIELDS
       const waiting = mayWait ? this.#waiting(version, amounts, editor) : undefined
       // A tally stands for all earlier additions of its source, so at the leader it would replace the evicted ones.
       if (waiting && !(write.mayBeEvicted && talliesIn(versionIn(waiting).pages).length > 0))

@@ -158,6 +158,7 @@ class LiveSocket {
   readonly #rooms = new Map<number, RoomChannel>()
   /** The client's IP address. It is saved here, since a closed socket no longer reports it. */
   readonly #remote: string | undefined
+  /** True if the node knew of no other node when this socket opened, which is what the greeting told the client. */
   readonly #isAlone: boolean
   readonly #connection: Connection
   /** The status of replication from this node's leader, as last sent to this client in JSON. */

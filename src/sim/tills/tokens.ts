@@ -162,7 +162,7 @@ class RotatingTokens {
       write.mayBeTakenOver ||= this.#isShared && write.user !== userOf(token)
   }
 
-  /** A token is named once a tab has gone online with it, if the device had room to store that. */
+  /** Records the tokens whose user the device knows: a tab went online with them, and had room to store the user. */
   #noteNamedTokens(tab: Tab): void {
     let before: { token: string; upsets: number } | undefined
     tab.client.sync.subscribe(({ online }) => {

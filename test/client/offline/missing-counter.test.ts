@@ -11,7 +11,7 @@ test('a node without peers refuses an addition to an entry that never existed', 
   expect(await node.state.get(TASK)).toBeNull()
 })
 
-test('a batch with such an addition is pending, and its other writes are made', async () => {
+test('a batch that adds to a missing entry is pending, and its other writes are made', async () => {
   const node = await runningNode()
   const client = await (await awayFrom(node)).visit(node)
   const results = await client.batch([
@@ -23,7 +23,7 @@ test('a batch with such an addition is pending, and its other writes are made', 
   expect((await node.state.get('votes/1'))?.data).toBe(2)
 })
 
-test('such an addition waits on its device, and counts once another has delivered the entry', async () => {
+test('an addition to a missing entry waits on its device, and counts once another device delivers the entry', async () => {
   const node = await runningNode()
   const ada = await awayFrom(node)
   const bob = await awayFrom(node)
