@@ -35,8 +35,6 @@ async function routed(leader?: string) {
 test('a call has its key pulled, and is answered after 4 s at the latest', async () => {
   const { app, peer, pass } = await routed(LEADER)
   await app.ready()
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  onTestFinished(() => void vi.useRealTimers())
   const started = vi.spyOn(globalThis, 'setTimeout')
   const cleared = vi.spyOn(globalThis, 'clearTimeout')
   await app.inject('/_pivot/synchronize/pivot?key=rooms/*').then(() => pass())
@@ -46,6 +44,8 @@ test('a call has its key pulled, and is answered after 4 s at the latest', async
   expect(cleared.mock.calls.flat()).toContain(started.mock.results[own]!.value)
   started.mockRestore()
   cleared.mockRestore()
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   const isAsked = new Promise<void>((asked) => (peer.answer = () => new Promise(() => asked())))
   const statuses: number[] = []
   const answered = app.inject('/_pivot/pivot').then(({ statusCode }) => statuses.push(statusCode))
