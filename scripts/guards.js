@@ -89,7 +89,7 @@ export const GUARDS = {
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
   },
   tasks: {
-    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{entries,ending,runner}.ts'],
+    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{doubt,entries,ending,runner}.ts'],
     tests: ['test/features/tasks/{cron,guards,losses,running}.test.ts'],
   },
   presence: {

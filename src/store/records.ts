@@ -109,6 +109,8 @@ const BACKED_UP = {
   superseded: 'superseded ',
   /** The positions of the devices whose copies were recovered. */
   recoveredFrom: 'recovered from',
+  /** On a node with scheduled tasks, the timestamp of the last recovered copy, by hashed path or collection. */
+  recoveredUntil: 'recovered/',
   /** The number and time of the last decision of a transaction or call, for each of the last runs that made any. */
   lastDecisions: 'last decisions',
   /** The number of decisions in each earlier run. */

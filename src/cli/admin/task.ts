@@ -14,6 +14,7 @@ const COLUMNS = {
   running: 'running',
   retrying: 'retrying',
   givenUp: 'given up',
+  inDoubt: 'in doubt',
   held: 'held',
 } as const
 
@@ -60,6 +61,7 @@ function describeTime(ms: number | undefined): string {
 function describeTrouble({ state, tries, nextAt, error }: TroubledTask): string {
   if (state === 'invalid') return 'has no valid dueAt'
   const cause = error ?? 'its error is in the log of the server that ran it'
+  if (state === 'inDoubt') return `in doubt, so retry it by its path, or delete it; ${cause}`
   if (state === 'running') return `is at try ${tries}; ${cause}`
   const outlook = state === 'givenUp' ? 'given up' : `next try: ${describeTime(nextAt)}`
   return `try ${tries} failed, ${outlook}; ${cause}`

@@ -9,10 +9,13 @@ import { allWithKey } from '../../state/writes/once.ts'
 import { asEffects, planAll } from '../../state/writes/plans.ts'
 import { isGlobDelete, type WriteRequest } from '../../state/writes/writing.ts'
 import type { Write } from '../../store/entry-store.ts'
+import { refuseIfRecovered } from './doubt.ts'
 
 export interface Ending {
   readonly path: string
   readonly key: string
+  /** The last timestamp at which the task is known not to have run; undefined if an operator has vouched for it. */
+  readonly pendingAt: bigint | undefined
   /** The write that ends the task. */
   readonly end: Write
   /** Calls the task's `run`. */
@@ -38,8 +41,8 @@ export async function endWithRun(parts: StateParts, ending: Ending): Promise<voi
 
 /** Resolves to false if it has written nothing. The end of such a task is no decision, whose loss would pause the node. */
 async function attemptRun(
-  { store, functions }: StateParts,
-  { path, key, end, run, hasEffect, aborted }: Ending,
+  { store, functions, recoveredTimes }: StateParts,
+  { path, key, pendingAt, end, run, hasEffect, aborted }: Ending,
   attempt: Attempt,
 ): Promise<boolean> {
   await attempt.trackRead(path)
@@ -58,7 +61,10 @@ async function attemptRun(
   // The entry can't tell a task that another server has ended from a cancelled one, but the key can.
   const once: Write = { path, decide: () => undefined, idempotencyKey: key, requestDigest: 'task' }
   const { writes } = asEffects(await planAll(functions.planner, requests))
-  const plan = { writes: [once, attempt.check, end, ...writes], result: () => [] }
+  const guarded = writes.map((write) =>
+    pendingAt === undefined ? write : refuseIfRecovered(write, pendingAt, recoveredTimes),
+  )
+  const plan = { writes: [once, attempt.check, end, ...guarded], result: () => [] }
   const { isRepeat } = await commitPlan(functions, () => plan, {})
   return !isRepeat
 }

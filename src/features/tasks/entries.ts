@@ -29,6 +29,7 @@ import {
  */
 const PATCHED_FIELDS = '{"dueAt":0,"tries":0,"_task":{"dueAt":0}}'
 const PATCHED_WITH_KEY = '{"dueAt":0,"tries":0,"_task":{"dueAt":0,"key":0}}'
+const PATCHED_BY_DOUBT = '{"dueAt":0,"_task":{"doubtedTry":0}}'
 
 /** The number of tasks with `dueAt: 0` that are put in order at a time. */
 const MAX_QUEUED = 10_000
@@ -123,6 +124,24 @@ export class TaskEntries {
     )
   }
 
+  /** Returns the last timestamp at which a task is known not to have run; undefined once it has been in doubt. */
+  findPendingTime({ entry, dueAt }: RecordedTry): bigint | undefined {
+    if (readTask(entry.data).record.doubtedTry !== undefined) return undefined
+    const recoveredAt = this.#parts.recoveredTimes.read(entry.path)
+    const times = [BigInt(Math.floor(dueAt)) * NS_PER_MS, wholeTimestamp(entry), recoveredAt]
+    return times.reduce((last, each) => (each > last ? each : last))
+  }
+
+  /** Holds a task until an operator retries or deletes it. */
+  async holdInDoubt({ entry, key, attempt }: RecordedTry): Promise<void> {
+    const decide: Decide = (stored) => {
+      const { record } = readTask(stored?.data)
+      if (record.key !== key) return undefined
+      return assignFields(stored!.data!, { dueAt: null, _task: { ...record, doubtedTry: attempt } })
+    }
+    await this.#patch(entry.path, decide, PATCHED_BY_DOUBT)
+  }
+
   /** Makes the write that ends a task, unless it was cancelled or replaced. A recurring one gets its next time. */
   planEnd({ entry, key, dueAt, now }: RecordedTry): Write {
     const { schedule } = this.#declared
@@ -189,9 +208,9 @@ export class TaskEntries {
   }
 
   /** Resolves to the entry if it has changed. */
-  async #patch(path: string, decide: Decide): Promise<Entry | undefined> {
+  async #patch(path: string, decide: Decide, fields?: string): Promise<Entry | undefined> {
     const edit = (stored: Entry) => {
-      const data = readTask(stored.data).record.key ? PATCHED_FIELDS : PATCHED_WITH_KEY
+      const data = fields ?? (readTask(stored.data).record.key ? PATCHED_FIELDS : PATCHED_WITH_KEY)
       return new PatchEdit({ data }, false).of(stored)
     }
     // The data is not the node's own, so the write must attach none of its files.

@@ -14,6 +14,7 @@ import {
   DEFAULT_TIMEOUT_MS,
   type TaskTry,
 } from './definition.ts'
+import { TaskInDoubt } from './doubt.ts'
 import { endWithRun } from './ending.ts'
 import { type RecordedTry, TaskEntries } from './entries.ts'
 import type { UnbookedTask } from './status.ts'
@@ -160,7 +161,7 @@ export class TaskRunner {
     } catch (error) {
       this.#log('a scheduled task failed', error, entry.path)
       // The entry has a time for the next try already, so the store may fail here.
-      await this.#noteFailure(recorded, describeError(error)).catch((cause: unknown) => {
+      await this.#noteFailure(recorded, error).catch((cause: unknown) => {
         this.#log("a scheduled task can't be postponed", cause, entry.path)
       })
     } finally {
@@ -168,12 +169,15 @@ export class TaskRunner {
     }
   }
 
-  async #noteFailure(recorded: RecordedTry, error: string): Promise<void> {
+  async #noteFailure(recorded: RecordedTry, cause: unknown): Promise<void> {
     const { entry, key } = recorded
+    const error = describeError(cause)
     remember(this.causes, key, error, MAX_CAUSES)
-    if (!(await this.#entries.isGone(recorded))) return this.#entries.postpone(recorded)
-    if (this.#outcomes.delete(key) && this.declared.task.run)
-      this.unbooked = { path: entry.path, error, atMs: this.#entries.nowMs }
+    if (await this.#entries.isGone(recorded)) {
+      if (this.#outcomes.delete(key) && this.declared.task.run)
+        this.unbooked = { path: entry.path, error, atMs: this.#entries.nowMs }
+    } else if (cause instanceof TaskInDoubt) await this.#entries.holdInDoubt(recorded)
+    else await this.#entries.postpone(recorded)
   }
 
   async #perform(recorded: RecordedTry, signal: AbortSignal): Promise<void> {
@@ -202,6 +206,7 @@ export class TaskRunner {
     await endWithRun(this.#parts, {
       path,
       key,
+      pendingAt: this.#entries.findPendingTime(recorded),
       end,
       aborted,
       hasEffect: effect !== undefined,

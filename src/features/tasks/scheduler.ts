@@ -152,9 +152,7 @@ export class Scheduler {
     for (const runner of this.#runners)
       surveys.push(await surveyTasks(this.#parts, runner, circumstances))
     this.#surveyMs = env.monotonicMs() - startMs
-    const findings = surveys.flatMap((each, at) =>
-      diagnoseTasks(each, this.#runners[at]!.declared, circumstances),
-    )
+    const findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
     for (const { declared } of this.#runners) {
       const missingMs = await this.#measureAbsence(declared)
       findings.push(...diagnoseMissing(declared, missingMs, circumstances))

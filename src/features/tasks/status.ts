@@ -12,10 +12,12 @@ const UNBOOKED_MS = 86_400_000
  * - `waiting`, `due`: not tried yet
  * - `retrying`: waits for another try
  * - `givenUp`: has had its last try
+ * - `inDoubt`: may have made its writes before a loss, so it waits for an operator
  * - `held`: has `dueAt: null` by a write
  * - `invalid`: has no valid `dueAt`, as after an import
  */
-export type TaskState = 'waiting' | 'due' | 'running' | 'retrying' | 'givenUp' | 'held' | 'invalid'
+export type TaskState =
+  'waiting' | 'due' | 'running' | 'retrying' | 'givenUp' | 'inDoubt' | 'held' | 'invalid'
 
 export interface TroubledTask {
   readonly path: string
@@ -71,19 +73,12 @@ const NOT_BEGUN =
 
 const DELETE_FIRST = 'First delete those that were cancelled, or must not run again.'
 
-const WRITES_AGAIN =
-  'A task that had run before the loss makes its writes again, so delete it if devices have returned those.'
-
 const adviseOnNode = (runsOn: string) =>
   `Only the node '${runsOn}' runs them. Check that it has this id and this option, and that a link shares the glob with it.`
 
 export const nameTasks = (count: number) => counted(count, 'scheduled task')
 
-export function diagnoseTasks(
-  survey: TaskSurvey,
-  { task }: DeclaredTask,
-  circumstances: Circumstances,
-): Finding[] {
+export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances): Finding[] {
   const { pattern, runsOn, due, dueSince = Infinity } = survey
   const { node, nowMs, isPaused } = circumstances
   const about = { kind: 'tasks', node, paths: [pattern], command: 'skerry task list' } as const
@@ -96,7 +91,7 @@ export function diagnoseTasks(
   }
   if (isPaused) {
     const says = `will run ${nameTasks(due + survey.retrying)} under '${pattern}' once it is resumed.`
-    const advice = task.run ? `${DELETE_FIRST} ${WRITES_AGAIN}` : DELETE_FIRST
+    const advice = DELETE_FIRST
     const command = `skerry list '${pattern}'`
     return due + survey.retrying > 0 ? [{ ...about, urgency: 'later', says, advice, command }] : []
   }
@@ -123,7 +118,7 @@ export function diagnoseMissing(
 }
 
 function describeFailures(
-  { pattern, givenUp, invalid, troubled, unbooked }: TaskSurvey,
+  { pattern, givenUp, inDoubt, invalid, troubled, unbooked }: TaskSurvey,
   nowMs: number,
 ): Pick<Finding, 'says' | 'advice'>[] {
   const describe = ({ path, error }: TroubledTask) =>
@@ -141,6 +136,13 @@ function describeFailures(
     problems.push({
       says: `has given up ${nameTasks(givenUp)}, ${describe(abandoned)}`,
       advice: `Remove the cause, and run ${retry}. Or delete those that are no longer needed.`,
+    })
+  const doubted = troubled.find(({ state }) => state === 'inDoubt')
+  if (doubted)
+    problems.push({
+      says: `holds ${nameTasks(inDoubt)} that may have run before a loss, ${describe(doubted)}`,
+      advice:
+        'Look at the entries that it writes. If they include its work, delete the task. Otherwise run skerry task retry with its path.',
     })
   // A clock that ran ahead may have put the next try far into the future.
   const failing = troubled.find(

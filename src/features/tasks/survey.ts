@@ -37,12 +37,12 @@ export async function visitTasks(
   const nowMs = Number(store.time() / NS_PER_MS)
   const classify = (path: string, dueAt: unknown, tries: number): TaskState => {
     if (runner.running.has(path)) return 'running'
-    if (dueAt === null) return tries >= (task.attempts ?? DEFAULT_ATTEMPTS) ? 'givenUp' : 'held'
+    if (dueAt === null) return 'held'
     if (!isDueTime(dueAt)) return 'invalid'
     if (tries > 0) return 'retrying'
     return dueAt <= nowMs ? 'due' : 'waiting'
   }
-  /** Tasks that have stopped before their last try. Only the entry tells if `attempts` has been raised since. */
+  /** Tasks that have stopped after a try. Only the entry tells why, since `attempts` may have been raised. */
   let stopped: TaskRow[] = []
   const visit = (fields: Fields): void => {
     const path = fields(PATH) as string
@@ -67,7 +67,10 @@ export async function visitTasks(
   }
   await new TimeSlice(env).each(stopped, async (row) => {
     const { record } = readTask((await store.read(row.path))?.data)
-    visitor(record.lastTry === row.tries ? { ...row, state: 'givenUp' } : row)
+    const isGivenUp =
+      record.lastTry === row.tries || row.tries >= (task.attempts ?? DEFAULT_ATTEMPTS)
+    if (record.doubtedTry === row.tries) visitor({ ...row, state: 'inDoubt' })
+    else visitor(isGivenUp ? { ...row, state: 'givenUp' } : row)
   })
 }
 
@@ -112,6 +115,7 @@ class Tally {
     running: 0,
     retrying: 0,
     givenUp: 0,
+    inDoubt: 0,
     held: 0,
     invalid: 0,
   }
@@ -120,6 +124,7 @@ class Tally {
   /** For each state that needs attention, the tasks with the most tries. */
   readonly #examples = new Map<TaskState, TaskRow[]>([
     ['givenUp', []],
+    ['inDoubt', []],
     ['invalid', []],
     ['retrying', []],
     ['running', []],

@@ -20,6 +20,8 @@ export interface TaskRecord {
   readonly dueAt?: number
   /** The try after which the node gives the task up, whatever its `attempts` are later. */
   readonly lastTry?: number
+  /** The try that has stopped, since the task may have run before a loss. An operator's retry is not stopped again. */
+  readonly doubtedTry?: number
   /** The schedule by which the node has set the task. */
   readonly cron?: string
 }

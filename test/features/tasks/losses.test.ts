@@ -3,7 +3,7 @@ import { defineAction, runAction } from '../../../src/client.ts'
 import type { AnyTask } from '../../../src/index.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { KEPT, openBilling } from '../../server/devices/recovery/billing.ts'
-import { said } from '../../server/devices/recovery/scene.ts'
+import { type LoneNode, said } from '../../server/devices/recovery/scene.ts'
 import { tokenOf } from '../files/scene.ts'
 import { provider } from './scene.ts'
 
@@ -76,8 +76,9 @@ test('a charge that had run before the loss returns by its seal, with its key', 
   expect(await node.dataAt('totals/all')).toEqual({ sold: 1 })
 })
 
-test('the status says that a task would repeat the writes that a device has returned', async () => {
-  const { node, call } = await openShop(() => [{ op: 'add', path: 'seats/1', data: { paid: 1 } }])
+/** Loses a task that has run, and resumes once Ada's device has returned what it has seen of `seats/*`. */
+async function loseAfterRun(run: AnyTask['run'], beforeResume?: (node: LoneNode) => unknown) {
+  const { node, call } = await openShop(run)
   const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
   await node.state.set('seats/1', { paid: 0 })
   const restore = await node.backup()
@@ -85,11 +86,79 @@ test('the status says that a task would repeat the writes that a device has retu
   await restore()
   await ada.visit(node)
   expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /by a scheduled task/))
-  expect(await node.status()).toContain('makes its writes again, so delete it')
-  await node.state.delete('charges/1')
+  await beforeResume?.(node)
   await node.ask('recover', '--resume', '--force')
   await node.server.runDueTasks()
+  return node
+}
+
+const pay: AnyTask['run'] = () => [{ op: 'add', path: 'seats/1', data: { paid: 1 } }]
+
+test('a task whose writes a device has returned is in doubt, until a retry names it', async () => {
+  const node = await loseAfterRun(pay)
   expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
+  const { stdout } = await node.ask('task', 'list')
+  expect(stdout).toMatch(/charges\/1: in doubt.*may have written 'seats\/1'/)
+  expect(await node.status()).toContain('holds 1 scheduled task that may have run before a loss')
+
+  await node.ask('task', 'retry', 'charges/*')
+  await node.server.runDueTasks()
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
+  await node.ask('task', 'retry', 'charges/1')
+  await node.server.runDueTasks()
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 2 })
+  expect(await node.state.keys('charges/*')).toEqual([])
+})
+
+test('a task stays in doubt when the returned entry is overwritten, and a new task does not', async () => {
+  const node = await loseAfterRun(pay, ({ state }) => state.set('seats/1', { paid: 1, row: 2 }))
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 1, row: 2 })
+  await node.state.set('charges/2', { dueAt: Date.now() - 86_400_000 })
+  await node.server.runDueTasks()
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 2, row: 2 })
+  expect(await node.state.keys('charges/*')).toEqual(['charges/1'])
+})
+
+test('a task does not push its returned entry again with other data', async () => {
+  const node = await loseAfterRun((_read, _data, { now }) => [
+    { op: 'push', path: 'seats/*', data: { now } },
+  ])
+  expect(await node.state.keys('seats/*')).toHaveLength(2)
+  expect(await node.state.keys('charges/*')).toEqual(['charges/1'])
+})
+
+test('a task ends by itself if it changes nothing that has returned', async () => {
+  const node = await loseAfterRun(() => [
+    { op: 'patch', path: 'seats/1', data: { paid: 1 } },
+    { op: 'push', path: 'seats/*', data: { paid: 0 } },
+    { op: 'set', path: 'bills/1', data: { cents: 5 } },
+  ])
+  expect(await node.dataAt('bills/1')).toEqual({ cents: 5 })
+  expect(await node.state.keys('seats/*')).toHaveLength(2)
+  expect(await node.state.keys('charges/*')).toEqual([])
+})
+
+test('a task is not in doubt for the other writes of the call that has set it', async () => {
+  const order = defineAction()({
+    run: () => [
+      { op: 'set', path: 'charges/1', data: { dueAt: 0 } },
+      { op: 'set', path: 'bills/1', data: { paid: 0 } },
+    ],
+  })
+  const run = () => [{ op: 'add', path: 'bills/1', data: { paid: 1 } }]
+  const node = await openBilling({ actions: { 'sell/*': order }, tasks: { 'charges/*': { run } } })
+  const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
+  const restore = await node.backup()
+  const client = await ada.visit(node)
+  await runAction(client, 'sell/*', order, {})
+  await client.sync.caughtUp()
+  await client.close()
+  await restore()
+  await ada.visit(node)
+  await node.recover()
+  await node.ask('recover', '--resume', '--force')
+  await node.server.runDueTasks()
+  expect(await node.dataAt('bills/1')).toEqual({ paid: 1 })
 })
 
 test('the loss of tries, and of ends without writes, needs no force', async () => {

@@ -18,7 +18,7 @@ test('the status and the list show a task that was given up, and a retry runs on
     "has given up 1 scheduled task, such as 'mails/failing'. Its error: the provider is down",
   )
   const { stdout } = await node.ask('task', 'list')
-  expect(stdout).toMatch(/mails\/\* +1 +0 +0 +0 +1 +1 +2026-01-02T00:00:00/)
+  expect(stdout).toMatch(/mails\/\* +1 +0 +0 +0 +1 +0 +1 +2026-01-02T00:00:00/)
   expect(stdout).toContain('mails/failing: try 2 failed, given up; the provider is down')
 
   mail.isDown = false

@@ -4,6 +4,7 @@ import { type Env, randomId } from '../../../core/env.ts'
 import { SkerryError } from '../../../core/errors.ts'
 import { filesIn } from '../../../core/file.ts'
 import { type Recovered, RECOVERED_FORMS, recoveringClient } from '../../../core/merge/merge.ts'
+import { collectionOf } from '../../../core/path.ts'
 import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
 import { detached } from '../../../core/text.ts'
@@ -53,6 +54,8 @@ export interface OfferedRun {
   readonly isForeign: boolean
   /** True if the copies come from a seal. They are the node's own versions, which no filter has to see again. */
   readonly isSealed?: boolean
+  /** The last timestamp in that seal. */
+  readonly sealedAt?: bigint
   readonly sources: Sources
 }
 
@@ -263,6 +266,7 @@ export class Offer {
     if (due.length === 0) return []
     const seq = Math.max(...due.map(({ copy }) => copy.position.seq))
     await addSource(store, this.#fork.from, { run: this.#offered.run, seq })
+    await this.#noteTimes(due.map(({ copy }) => copy))
     const isRedated = form === 'redated'
     const { isSealed = false } = this.#offered
     due.sort((a, b) => compare(timestampFor(a), timestampFor(b)))
@@ -291,6 +295,21 @@ export class Offer {
       } else return copy
       return []
     })
+  }
+
+  /** Lets a scheduled task that runs again find out whether these copies may include its writes. */
+  async #noteTimes(copies: readonly Copy[]): Promise<void> {
+    const { rules, recoveredTimes } = this.#parts.state.parts
+    if (rules.tasks.patterns.length === 0) return
+    // The writes of one call count as simultaneous, so that a task is not taken for the author of its siblings.
+    const written = copies.map(
+      ({ path, stamp }) => [path, this.#offered.sealedAt ?? stamp] as const,
+    )
+    // No user's device has a task that another task has pushed.
+    const created = copies
+      .filter(({ path }) => !rules.tasks.has(path))
+      .map(({ path, created }) => [collectionOf(path), created] as const)
+    await recoveredTimes.raise([...written, ...created])
   }
 
   #listWritten(needed: Needed): void {

@@ -76,6 +76,7 @@ export class SealOffer {
         isReported: this.#isReported,
         isForeign: false,
         isSealed: true,
+        sealedAt: copies.reduce((last, { stamp }) => (stamp > last ? stamp : last), 0n),
         sources: await readSources(this.#parts.store),
       },
       decision,
