@@ -4,6 +4,7 @@ import type { Reads } from '../../core/reads.ts'
 import type { StateParts } from '../../state/parts.ts'
 import { readTask } from '../../state/rules/task-entry.ts'
 import type { Attempt } from '../../state/transactions/transactions.ts'
+import { PARENT_KEY } from '../../state/writes/checks.ts'
 import { commitPlan } from '../../state/writes/commit.ts'
 import { allWithKey } from '../../state/writes/once.ts'
 import { asEffects, planAll } from '../../state/writes/plans.ts'
@@ -53,7 +54,9 @@ async function attemptRun(
   const returned = await Promise.race([deciding, aborted])
   for (const request of returned) assertAllowed(request, path)
   // A task that sets itself again must not undo its cancel.
-  const requests = allWithKey(returned, key).filter((each) => !isCancelled || each.path !== path)
+  const requests = allWithKey(returned, key)
+    .filter((each) => !isCancelled || each.path !== path)
+    .map((each) => ({ ...each, [PARENT_KEY]: key }))
   if (requests.length === 0) {
     await store.write([attempt.check])
     return false

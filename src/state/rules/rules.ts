@@ -57,6 +57,8 @@ export interface WriteRuleOptions extends OutputOptions {
   readonly isRestored?: boolean | undefined
   /** The time before which a scheduled task must not begin. */
   readonly notBeforeMs?: number | undefined
+  /** The key of the scheduled task that makes the write. */
+  readonly parentKey?: string | undefined
 }
 
 export interface RulesOptions {

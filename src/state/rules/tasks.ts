@@ -17,14 +17,17 @@ interface TaskWrite {
   /** True for an earlier version of the entry, which brings its own `tries` and key. */
   readonly isRestored?: boolean | undefined
   readonly notBeforeMs?: number | undefined
+  readonly parentKey?: string | undefined
 }
+
+type CreateKey = (path: string, parentKey: string | undefined) => string
 
 /** Decides who may change scheduled tasks, and what their entries must contain. */
 export class TaskRules {
   readonly patterns: readonly string[]
-  readonly #createKey: (path: string) => string
+  readonly #createKey: CreateKey
 
-  constructor(patterns: readonly string[], createKey: (path: string) => string) {
+  constructor(patterns: readonly string[], createKey: CreateKey) {
     this.patterns = patterns
     this.#createKey = createKey
   }
@@ -49,7 +52,7 @@ export class TaskRules {
    * @throws SKERRY_TASK_INVALID, and what `check` throws
    */
   admit(path: string, data: string, write: TaskWrite, check: (own: string) => string): string {
-    const { before, isPatch, isRestored, notBeforeMs = 0 } = write
+    const { before, isPatch, isRestored, notBeforeMs = 0, parentKey } = write
     const given = splitTask(data)
     const stored = splitTask(before?.data)
     const assertKept = (name: string) => {
@@ -66,7 +69,7 @@ export class TaskRules {
     const { dueAt } = readTask(own)
     if (dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
     const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
-    const key = record.key ?? this.#createKey(path)
+    const key = record.key ?? this.#createKey(path, parentKey)
     const isMoved = dueAt && !isRestored && (!isPatch || dueAt !== readTask(before?.data).dueAt)
     if (!isMoved)
       return assignFields(own, { ...(tries > 0 && { tries }), _task: { ...record, key } })

@@ -29,6 +29,9 @@ export const STORES_CALL = Symbol('storesCall')
 /** The time in milliseconds before which a scheduled task of this write must not begin. */
 export const NOT_BEFORE = Symbol('notBefore')
 
+/** The key of the scheduled task whose `run` makes this write. The key of a task that it sets follows from that. */
+export const PARENT_KEY = Symbol('parentKey')
+
 /** Called in the commit with the data that a write would store and the data that it replaces. Throws to refuse it. */
 export const ON_STORE = Symbol('onStore')
 
@@ -46,6 +49,7 @@ export interface Checked {
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [NOT_BEFORE]?: number
+  readonly [PARENT_KEY]?: string
   readonly [CHECKS_PATCH]?: boolean
   readonly [ON_STORE]?: (data: string, before: string) => void
 }

@@ -161,6 +161,30 @@ test('a task is not in doubt for the other writes of the call that has set it', 
   expect(await node.dataAt('bills/1')).toEqual({ paid: 1 })
 })
 
+test('a task that runs again after a restore sets its tasks under their former keys', async () => {
+  const bank = provider()
+  const run = () => [
+    { op: 'set', path: 'charges/ada', data: { dueAt: 0 } },
+    { op: 'set', path: 'charges/bob', data: { dueAt: 0 } },
+    { op: 'push', path: 'charges/*', data: { dueAt: 0 } },
+  ]
+  const tasks = { 'months/*': { run }, 'charges/*': { effect: bank.effect } }
+  const node = await openBilling({ tasks })
+  const bill = async () => {
+    await node.state.patch('months/next', { dueAt: 0 })
+    await node.server.runDueTasks()
+    return [bank.tries.length, bank.keys().size]
+  }
+  await node.state.set('months/next', { dueAt: null })
+  const restore = await node.backup()
+  expect(await bill()).toEqual([3, 3])
+  await restore()
+  await node.ask('recover', '--resume', '--force')
+  expect(await bill()).toEqual([6, 3])
+  await node.state.set('months/next', { dueAt: null })
+  expect(await bill()).toEqual([9, 6])
+})
+
 test('the loss of tries, and of ends without writes, needs no force', async () => {
   const { node, bank, devices, call } = await openShop(() => [])
   const restore = await node.backup()
