@@ -6,9 +6,11 @@ import type { Store } from '../store/store.ts'
 
 type TimesStore = Pick<Store, 'noteNow' | 'changeNotes'>
 
+export type RecoveredTime = readonly [pattern: string, stamp: bigint]
+
 /**
- * Remembers up to which time a recovery from devices has brought back the writes at a path, or the new entries of a
- * collection. The entry itself can't tell, since a later write may have built on it.
+ * Remembers up to which time a recovery from devices has brought back the writes at a path, the new entries of a
+ * collection, or under `**` anything. The entry itself can't tell, since a later write may have built on it.
  */
 export class RecoveredTimes {
   readonly #store: TimesStore
@@ -28,7 +30,7 @@ export class RecoveredTimes {
   }
 
   /** Call it before the copies are written. */
-  raise(times: readonly (readonly [pattern: string, stamp: bigint])[]): Promise<void> {
+  raise(times: readonly RecoveredTime[]): Promise<void> {
     const decide = () => {
       const raised = new Map<string, bigint>()
       for (const [pattern, stamp] of times)

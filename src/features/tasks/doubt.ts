@@ -17,15 +17,15 @@ export class TaskInDoubt extends Error {
  * @param pendingAt the last timestamp at which the task is known not to have run
  */
 export function refuseIfRecovered(write: Write, pendingAt: bigint, times: RecoveredTimes): Write {
-  const { path, isKeyedPath } = write
+  const { path } = write
   if (typeof path !== 'string') return write
-  // The path of a push depends on its data, which may differ from that of the first run.
-  const pattern = isKeyedPath ? collectionOf(path) : path
-  if (times.read(pattern) <= pendingAt) return write
   const decide: Decide = (stored, ...rest) => {
     const data = write.decide(stored, ...rest)
-    const isUnchanged = data === undefined || isSameJson(data ?? 'null', stored?.data ?? 'null')
-    if (!isUnchanged) throw new TaskInDoubt(pattern)
+    if (data === undefined || isSameJson(data ?? 'null', stored?.data ?? 'null')) return data
+    // The first run may have created the entry at another path, as by the next free number or by a push with the time.
+    const patterns = stored ? [path] : [path, collectionOf(path)]
+    const recovered = patterns.find((pattern) => times.read(pattern) > pendingAt)
+    if (recovered !== undefined) throw new TaskInDoubt(recovered)
     return data
   }
   return { ...write, decide }

@@ -4,7 +4,7 @@ import type { Reads } from '../../core/reads.ts'
 import type { StateParts } from '../../state/parts.ts'
 import { readTask } from '../../state/rules/task-entry.ts'
 import type { Attempt } from '../../state/transactions/transactions.ts'
-import { PARENT_KEY } from '../../state/writes/checks.ts'
+import { PARENT_TASK } from '../../state/writes/checks.ts'
 import { commitPlan } from '../../state/writes/commit.ts'
 import { allWithKey } from '../../state/writes/once.ts'
 import { asEffects, planAll } from '../../state/writes/plans.ts'
@@ -15,8 +15,10 @@ import { refuseIfRecovered } from './doubt.ts'
 export interface Ending {
   readonly path: string
   readonly key: string
-  /** The last timestamp at which the task is known not to have run; undefined if an operator has vouched for it. */
+  /** Set if it may have run before a loss: the timestamp up to which it had not. */
   readonly pendingAt: bigint | undefined
+  /** True if an operator has retried it after it was in doubt. */
+  readonly isConfirmed: boolean
   /** The write that ends the task. */
   readonly end: Write
   /** Calls the task's `run`. */
@@ -43,7 +45,7 @@ export async function endWithRun(parts: StateParts, ending: Ending): Promise<voi
 /** Resolves to false if it has written nothing. The end of such a task is no decision, whose loss would pause the node. */
 async function attemptRun(
   { store, functions, recoveredTimes }: StateParts,
-  { path, key, pendingAt, end, run, hasEffect, aborted }: Ending,
+  { path, key, pendingAt, isConfirmed, end, run, hasEffect, aborted }: Ending,
   attempt: Attempt,
 ): Promise<boolean> {
   await attempt.trackRead(path)
@@ -56,7 +58,7 @@ async function attemptRun(
   // A task that sets itself again must not undo its cancel.
   const requests = allWithKey(returned, key)
     .filter((each) => !isCancelled || each.path !== path)
-    .map((each) => ({ ...each, [PARENT_KEY]: key }))
+    .map((each) => ({ ...each, [PARENT_TASK]: { key, pendingAt } }))
   if (requests.length === 0) {
     await store.write([attempt.check])
     return false
@@ -64,9 +66,10 @@ async function attemptRun(
   // The entry can't tell a task that another server has ended from a cancelled one, but the key can.
   const once: Write = { path, decide: () => undefined, idempotencyKey: key, requestDigest: 'task' }
   const { writes } = asEffects(await planAll(functions.planner, requests))
-  const guarded = writes.map((write) =>
-    pendingAt === undefined ? write : refuseIfRecovered(write, pendingAt, recoveredTimes),
-  )
+  const guarded =
+    pendingAt === undefined || isConfirmed
+      ? writes
+      : writes.map((write) => refuseIfRecovered(write, pendingAt, recoveredTimes))
   const plan = { writes: [once, attempt.check, end, ...guarded], result: () => [] }
   const { isRepeat } = await commitPlan(functions, () => plan, {})
   return !isRepeat

@@ -2,7 +2,7 @@ import { type Entry, timestampOf } from '../../core/entry.ts'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { wholeTimestamp } from '../../core/merge/merge.ts'
-import { isGlob } from '../../core/path.ts'
+import { EVERYTHING, isGlob } from '../../core/path.ts'
 import type { StateParts } from '../../state/parts.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { Selection } from '../../state/reads/selection.ts'
@@ -124,12 +124,17 @@ export class TaskEntries {
     )
   }
 
-  /** Returns the last timestamp at which a task is known not to have run; undefined once it has been in doubt. */
+  /** Returns the timestamp up to which a task had not run; undefined unless later writes have been recovered. */
   findPendingTime({ entry, dueAt }: RecordedTry): bigint | undefined {
-    if (readTask(entry.data).record.doubtedTry !== undefined) return undefined
-    const recoveredAt = this.#parts.recoveredTimes.read(entry.path)
-    const times = [BigInt(Math.floor(dueAt)) * NS_PER_MS, wholeTimestamp(entry), recoveredAt]
-    return times.reduce((last, each) => (each > last ? each : last))
+    const { recoveredTimes } = this.#parts
+    const { pendingAt = '' } = readTask(entry.data).record
+    // Recurring and imported tasks have none.
+    const setAt = /^\d+$/.test(pendingAt)
+      ? BigInt(pendingAt)
+      : BigInt(Math.floor(dueAt)) * NS_PER_MS
+    const recoveredAt = recoveredTimes.read(entry.path)
+    const latest = recoveredAt > setAt ? recoveredAt : setAt
+    return recoveredTimes.read(EVERYTHING) > latest ? latest : undefined
   }
 
   /** Holds a task until an operator retries or deletes it. */

@@ -207,6 +207,7 @@ export class TaskRunner {
       path,
       key,
       pendingAt: this.#entries.findPendingTime(recorded),
+      isConfirmed: readTask(entry.data).record.doubtedTry !== undefined,
       end,
       aborted,
       hasEffect: effect !== undefined,

@@ -17,6 +17,7 @@ import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
 import type { OutputOptions } from './output.ts'
 import { omitNodeFields } from './task-entry.ts'
+import type { ParentTask } from './task-entry.ts'
 import { NO_TASKS, type TaskRules } from './tasks.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */
@@ -57,8 +58,8 @@ export interface WriteRuleOptions extends OutputOptions {
   readonly isRestored?: boolean | undefined
   /** The time before which a scheduled task must not begin. */
   readonly notBeforeMs?: number | undefined
-  /** The key of the scheduled task that makes the write. */
-  readonly parentKey?: string | undefined
+  /** The scheduled task that makes the write. */
+  readonly parent?: ParentTask | undefined
 }
 
 export interface RulesOptions {

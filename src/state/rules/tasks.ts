@@ -1,10 +1,11 @@
 import type { Entry } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isSameJson } from '../../core/json.ts'
 import { isObject } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Writer } from '../../store/entry-store.ts'
-import { assignFields, omitNodeFields, readTask, splitTask } from './task-entry.ts'
+import { assignFields, omitNodeFields, type ParentTask, readTask, splitTask } from './task-entry.ts'
 
 const NEEDS_TIME =
   "it needs 'dueAt': milliseconds as from Date.now(), 0 for at once, or null to hold it"
@@ -17,7 +18,7 @@ interface TaskWrite {
   /** True for an earlier version of the entry, which brings its own `tries` and key. */
   readonly isRestored?: boolean | undefined
   readonly notBeforeMs?: number | undefined
-  readonly parentKey?: string | undefined
+  readonly parent?: ParentTask | undefined
 }
 
 type CreateKey = (path: string, parentKey: string | undefined) => string
@@ -26,8 +27,10 @@ type CreateKey = (path: string, parentKey: string | undefined) => string
 export class TaskRules {
   readonly patterns: readonly string[]
   readonly #createKey: CreateKey
+  readonly #now: () => bigint
 
-  constructor(patterns: readonly string[], createKey: CreateKey) {
+  constructor(patterns: readonly string[], createKey: CreateKey, now: () => bigint) {
+    this.#now = now
     this.patterns = patterns
     this.#createKey = createKey
   }
@@ -52,7 +55,7 @@ export class TaskRules {
    * @throws SKERRY_TASK_INVALID, and what `check` throws
    */
   admit(path: string, data: string, write: TaskWrite, check: (own: string) => string): string {
-    const { before, isPatch, isRestored, notBeforeMs = 0, parentKey } = write
+    const { before, isPatch, isRestored, notBeforeMs = 0, parent } = write
     const given = splitTask(data)
     const stored = splitTask(before?.data)
     const assertKept = (name: string) => {
@@ -69,15 +72,29 @@ export class TaskRules {
     const { dueAt } = readTask(own)
     if (dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
     const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
-    const key = record.key ?? this.#createKey(path, parentKey)
+    const key = record.key ?? this.#createKey(path, parent?.key)
     const isMoved = dueAt && !isRestored && (!isPatch || dueAt !== readTask(before?.data).dueAt)
-    if (!isMoved)
-      return assignFields(own, { ...(tries > 0 && { tries }), _task: { ...record, key } })
+    const pendingAt = `${this.#findPendingTime(dueAt ?? 0, parent)}`
+    if (!isMoved) {
+      const _task = isPatch || isRestored ? { ...record, key } : { key, pendingAt }
+      return assignFields(own, { ...(tries > 0 && { tries }), _task })
+    }
     // The end of the try would delete the moved task, and a new key could repeat a payment.
     if (tries > 0) throw skerryError('TASK_INVALID', path, HAS_BEGUN)
-    if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key } })
-    return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt } })
+    if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key, pendingAt } })
+    return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt, pendingAt } })
+  }
+
+  /** If a parent runs for the second time, its first run may have set this task too, with the same delay. */
+  #findPendingTime(dueAt: number, parent: ParentTask | undefined): bigint {
+    const now = this.#now()
+    const delay = BigInt(Math.floor(dueAt)) * NS_PER_MS - now
+    return (parent?.pendingAt ?? now) + (delay > 0n ? delay : 0n)
   }
 }
 
-export const NO_TASKS = new TaskRules([], () => '')
+export const NO_TASKS = new TaskRules(
+  [],
+  () => '',
+  () => 0n,
+)

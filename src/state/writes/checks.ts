@@ -2,6 +2,7 @@ import { conditionMistake } from '../../core/mistakes/arguments.ts'
 import { othersIn } from '../../core/mistakes/options.ts'
 import { CREATE_ONLY, describeWriteOption } from '../../core/mistakes/write-options.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
+import type { ParentTask } from '../rules/task-entry.ts'
 
 // The keys are symbols to keep them apart from a caller's options, and out of a request's digest.
 
@@ -29,8 +30,8 @@ export const STORES_CALL = Symbol('storesCall')
 /** The time in milliseconds before which a scheduled task of this write must not begin. */
 export const NOT_BEFORE = Symbol('notBefore')
 
-/** The key of the scheduled task whose `run` makes this write. The key of a task that it sets follows from that. */
-export const PARENT_KEY = Symbol('parentKey')
+/** The scheduled task whose `run` makes this write. */
+export const PARENT_TASK = Symbol('parentTask')
 
 /** Called in the commit with the data that a write would store and the data that it replaces. Throws to refuse it. */
 export const ON_STORE = Symbol('onStore')
@@ -49,7 +50,7 @@ export interface Checked {
   readonly [FROM_HISTORY]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [NOT_BEFORE]?: number
-  readonly [PARENT_KEY]?: string
+  readonly [PARENT_TASK]?: ParentTask
   readonly [CHECKS_PATCH]?: boolean
   readonly [ON_STORE]?: (data: string, before: string) => void
 }

@@ -119,6 +119,31 @@ test('a task stays in doubt when the returned entry is overwritten, and a new ta
   expect(await node.state.keys('charges/*')).toEqual(['charges/1'])
 })
 
+test('a task is in doubt although an operator has held and released it', async () => {
+  const node = await loseAfterRun(pay, async ({ state }) => {
+    await state.patch('charges/1', { dueAt: null })
+    await state.patch('charges/1', { dueAt: 0 })
+  })
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
+})
+
+test('a task that is set again by a repeated one is in doubt too', async () => {
+  const node = await loseAfterRun((read, data, task) =>
+    task.path === 'charges/1'
+      ? [{ op: 'set', path: 'charges/next', data: { dueAt: task.now } }]
+      : pay(read, data, task),
+  )
+  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
+  expect(await node.state.keys('charges/*')).toEqual(['charges/next'])
+})
+
+test('a task does not create its returned entry again under the next number', async () => {
+  const node = await loseAfterRun(async (read) => [
+    { op: 'set', path: `seats/${(await read.count('seats/*')).count + 1}`, data: {} },
+  ])
+  expect(await node.state.keys('seats/*')).toEqual(['seats/1', 'seats/2'])
+})
+
 test('a task does not push its returned entry again with other data', async () => {
   const node = await loseAfterRun((_read, _data, { now }) => [
     { op: 'push', path: 'seats/*', data: { now } },

@@ -4,11 +4,12 @@ import { type Env, randomId } from '../../../core/env.ts'
 import { SkerryError } from '../../../core/errors.ts'
 import { filesIn } from '../../../core/file.ts'
 import { type Recovered, RECOVERED_FORMS, recoveringClient } from '../../../core/merge/merge.ts'
-import { collectionOf } from '../../../core/path.ts'
+import { collectionOf, EVERYTHING } from '../../../core/path.ts'
 import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
 import { detached } from '../../../core/text.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
+import type { RecoveredTime } from '../../../state/recovered-times.ts'
 import type { State } from '../../../state/state.ts'
 import { FROM_OUTBOX, RECOVERED, STORES_CALL } from '../../../state/writes/checks.ts'
 import type { ClientWrite } from '../../../state/writes/client-write.ts'
@@ -301,15 +302,20 @@ export class Offer {
   async #noteTimes(copies: readonly Copy[]): Promise<void> {
     const { rules, recoveredTimes } = this.#parts.state.parts
     if (rules.tasks.patterns.length === 0) return
-    // The writes of one call count as simultaneous, so that a task is not taken for the author of its siblings.
-    const written = copies.map(
-      ({ path, stamp }) => [path, this.#offered.sealedAt ?? stamp] as const,
-    )
-    // No user's device has a task that another task has pushed.
-    const created = copies
-      .filter(({ path }) => !rules.tasks.has(path))
-      .map(({ path, created }) => [collectionOf(path), created] as const)
-    await recoveredTimes.raise([...written, ...created])
+    const { sealedAt } = this.#offered
+    const times = copies.flatMap(({ path, stamp, created }): RecoveredTime[] => {
+      // The writes of one call count as simultaneous, so that a task is not taken for the author of its siblings.
+      const writtenAt = sealedAt ?? stamp
+      const written: RecoveredTime[] = [
+        [path, writtenAt],
+        [EVERYTHING, writtenAt],
+      ]
+      const isCreatedByCall = sealedAt !== undefined && created === stamp
+      return isCreatedByCall || rules.tasks.has(path)
+        ? written
+        : [...written, [collectionOf(path), created]]
+    })
+    await recoveredTimes.raise(times)
   }
 
   #listWritten(needed: Needed): void {
