@@ -115,6 +115,7 @@ function isEntry(path: string): boolean {
     path === 'test/support/linked-tmpdir.ts' || // named in vitest.config.ts
     path === 'test/support/memory-disk.ts' || // named in vitest.config.ts
     path === 'test/support/reporter.ts' || // named in vitest.config.ts
+    path === 'test/support/shared-globals.ts' || // named in vitest.config.ts
     path.endsWith('.test.ts')
   )
 }
