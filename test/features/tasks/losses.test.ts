@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineAction, runAction } from '../../../src/client.ts'
+import type { Reads } from '../../../src/core/reads.ts'
 import type { AnyTask } from '../../../src/index.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { KEPT, openBilling } from '../../server/devices/recovery/billing.ts'
@@ -138,7 +139,7 @@ test('a task that is set again by a repeated one is in doubt too', async () => {
 })
 
 test('a task does not create its returned entry again under the next number', async () => {
-  const node = await loseAfterRun(async (read) => [
+  const node = await loseAfterRun(async (read: Reads) => [
     { op: 'set', path: `seats/${(await read.count('seats/*')).count + 1}`, data: {} },
   ])
   expect(await node.state.keys('seats/*')).toEqual(['seats/1', 'seats/2'])
