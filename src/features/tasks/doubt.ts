@@ -14,9 +14,9 @@ export class TaskInDoubt extends Error {
 
 /**
  * Makes a write of a task fail if it would change what a recovery has brought back from a time when the task could run.
- * @param pendingAt the last timestamp at which the task is known not to have run
+ * @param notRunUntil the last timestamp at which the task is known not to have run
  */
-export function refuseIfRecovered(write: Write, pendingAt: bigint, times: RecoveredTimes): Write {
+export function refuseIfRecovered(write: Write, notRunUntil: bigint, times: RecoveredTimes): Write {
   const { path } = write
   if (typeof path !== 'string') return write
   const decide: Decide = (stored, ...rest) => {
@@ -24,7 +24,7 @@ export function refuseIfRecovered(write: Write, pendingAt: bigint, times: Recove
     if (data === undefined || isSameJson(data ?? 'null', stored?.data ?? 'null')) return data
     // The first run may have created the entry at another path, as by the next free number or by a push with the time.
     const patterns = stored ? [path] : [path, collectionOf(path)]
-    const recovered = patterns.find((pattern) => times.read(pattern) > pendingAt)
+    const recovered = patterns.find((pattern) => times.read(pattern) > notRunUntil)
     if (recovered !== undefined) throw new TaskInDoubt(recovered)
     return data
   }

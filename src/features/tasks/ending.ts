@@ -16,7 +16,7 @@ export interface Ending {
   readonly path: string
   readonly key: string
   /** Set if it may have run before a loss: the timestamp up to which it had not. */
-  readonly pendingAt: bigint | undefined
+  readonly notRunUntil: bigint | undefined
   /** True if an operator has retried it after it was in doubt. */
   readonly isConfirmed: boolean
   /** The write that ends the task. */
@@ -45,7 +45,7 @@ export async function endWithRun(parts: StateParts, ending: Ending): Promise<voi
 /** Resolves to false if it has written nothing. The end of such a task is no decision, whose loss would pause the node. */
 async function attemptRun(
   { store, functions, recoveredTimes }: StateParts,
-  { path, key, pendingAt, isConfirmed, end, run, hasEffect, aborted }: Ending,
+  { path, key, notRunUntil, isConfirmed, end, run, hasEffect, aborted }: Ending,
   attempt: Attempt,
 ): Promise<boolean> {
   await attempt.trackRead(path)
@@ -58,7 +58,7 @@ async function attemptRun(
   // A task that sets itself again must not undo its cancel.
   const requests = allWithKey(returned, key)
     .filter((each) => !isCancelled || each.path !== path)
-    .map((each) => ({ ...each, [PARENT_TASK]: { key, pendingAt } }))
+    .map((each) => ({ ...each, [PARENT_TASK]: { key, notRunUntil } }))
   if (requests.length === 0) {
     await store.write([attempt.check])
     return false
@@ -67,9 +67,9 @@ async function attemptRun(
   const once: Write = { path, decide: () => undefined, idempotencyKey: key, requestDigest: 'task' }
   const { writes } = asEffects(await planAll(functions.planner, requests))
   const guarded =
-    pendingAt === undefined || isConfirmed
+    notRunUntil === undefined || isConfirmed
       ? writes
-      : writes.map((write) => refuseIfRecovered(write, pendingAt, recoveredTimes))
+      : writes.map((write) => refuseIfRecovered(write, notRunUntil, recoveredTimes))
   const plan = { writes: [once, attempt.check, end, ...guarded], result: () => [] }
   const { isRepeat } = await commitPlan(functions, () => plan, {})
   return !isRepeat

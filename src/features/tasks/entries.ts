@@ -124,16 +124,17 @@ export class TaskEntries {
     )
   }
 
-  /** Returns the timestamp up to which a task had not run; undefined unless later writes have been recovered. */
-  findPendingTime({ entry, dueAt }: RecordedTry): bigint | undefined {
+  /** Returns the timestamp after which a task may have run before a loss; undefined if no later write was recovered. */
+  findPossibleRunTime({ entry, dueAt }: RecordedTry): bigint | undefined {
     const { recoveredTimes } = this.#parts
-    const { pendingAt = '' } = readTask(entry.data).record
-    // Recurring and imported tasks have none.
-    const setAt = /^\d+$/.test(pendingAt)
-      ? BigInt(pendingAt)
+    const { notRunUntil = '' } = readTask(entry.data).record
+    // The entry of a cron has none, and a link or an import may have brought any value.
+    const earliest = /^\d+$/.test(notRunUntil)
+      ? BigInt(notRunUntil)
       : BigInt(Math.floor(dueAt)) * NS_PER_MS
+    // A recovered task still existed at the time of its copy.
     const recoveredAt = recoveredTimes.read(entry.path)
-    const latest = recoveredAt > setAt ? recoveredAt : setAt
+    const latest = recoveredAt > earliest ? recoveredAt : earliest
     return recoveredTimes.read(EVERYTHING) > latest ? latest : undefined
   }
 

@@ -173,11 +173,12 @@ export class TaskRunner {
     const { entry, key } = recorded
     const error = describeError(cause)
     remember(this.causes, key, error, MAX_CAUSES)
-    if (await this.#entries.isGone(recorded)) {
-      if (this.#outcomes.delete(key) && this.declared.task.run)
-        this.unbooked = { path: entry.path, error, atMs: this.#entries.nowMs }
-    } else if (cause instanceof TaskInDoubt) await this.#entries.holdInDoubt(recorded)
-    else await this.#entries.postpone(recorded)
+    if (!(await this.#entries.isGone(recorded))) {
+      const isInDoubt = cause instanceof TaskInDoubt
+      return isInDoubt ? this.#entries.holdInDoubt(recorded) : this.#entries.postpone(recorded)
+    }
+    if (this.#outcomes.delete(key) && this.declared.task.run)
+      this.unbooked = { path: entry.path, error, atMs: this.#entries.nowMs }
   }
 
   async #perform(recorded: RecordedTry, signal: AbortSignal): Promise<void> {
@@ -206,7 +207,7 @@ export class TaskRunner {
     await endWithRun(this.#parts, {
       path,
       key,
-      pendingAt: this.#entries.findPendingTime(recorded),
+      notRunUntil: this.#entries.findPossibleRunTime(recorded),
       isConfirmed: readTask(entry.data).record.doubtedTry !== undefined,
       end,
       aborted,

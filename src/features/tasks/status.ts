@@ -91,9 +91,9 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
   }
   if (isPaused) {
     const says = `will run ${nameTasks(due + survey.retrying)} under '${pattern}' once it is resumed.`
-    const advice = DELETE_FIRST
     const command = `skerry list '${pattern}'`
-    return due + survey.retrying > 0 ? [{ ...about, urgency: 'later', says, advice, command }] : []
+    if (due + survey.retrying === 0) return []
+    return [{ ...about, urgency: 'later', says, advice: DELETE_FIRST, command }]
   }
   const problems = describeFailures(survey, nowMs)
   if (lateMs > LATE_MS) {

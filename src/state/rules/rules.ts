@@ -16,8 +16,7 @@ import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
 import type { OutputOptions } from './output.ts'
-import { omitNodeFields } from './task-entry.ts'
-import type { ParentTask } from './task-entry.ts'
+import { omitNodeFields, type ParentTask } from './task-entry.ts'
 import { NO_TASKS, type TaskRules } from './tasks.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */

@@ -21,7 +21,7 @@ export interface TaskRecord {
   /** The try after which the node gives the task up, whatever its `attempts` are later. */
   readonly lastTry?: number
   /** The timestamp up to which the task can't have run, as digits. A patch that holds or releases it leaves this. */
-  readonly pendingAt?: string
+  readonly notRunUntil?: string
   /** The try that has stopped, since the task may have run before a loss. An operator's retry is not stopped again. */
   readonly doubtedTry?: number
   /** The schedule by which the node has set the task. */
@@ -32,7 +32,7 @@ export interface TaskRecord {
 export interface ParentTask {
   readonly key: string
   /** Set if it may have run before a loss: the timestamp up to which it had not. */
-  readonly pendingAt: bigint | undefined
+  readonly notRunUntil: bigint | undefined
 }
 
 export interface TaskFields {

@@ -74,22 +74,22 @@ export class TaskRules {
     const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
     const key = record.key ?? this.#createKey(path, parent?.key)
     const isMoved = dueAt && !isRestored && (!isPatch || dueAt !== readTask(before?.data).dueAt)
-    const pendingAt = `${this.#findPendingTime(dueAt ?? 0, parent)}`
+    const notRunUntil = `${this.#findEarliestRunTime(dueAt ?? 0, parent)}`
     if (!isMoved) {
-      const _task = isPatch || isRestored ? { ...record, key } : { key, pendingAt }
+      const _task = isPatch || isRestored ? { ...record, key } : { key, notRunUntil }
       return assignFields(own, { ...(tries > 0 && { tries }), _task })
     }
     // The end of the try would delete the moved task, and a new key could repeat a payment.
     if (tries > 0) throw skerryError('TASK_INVALID', path, HAS_BEGUN)
-    if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key, pendingAt } })
-    return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt, pendingAt } })
+    if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key, notRunUntil } })
+    return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt, notRunUntil } })
   }
 
   /** If a parent runs for the second time, its first run may have set this task too, with the same delay. */
-  #findPendingTime(dueAt: number, parent: ParentTask | undefined): bigint {
+  #findEarliestRunTime(dueAt: number, parent: ParentTask | undefined): bigint {
     const now = this.#now()
     const delay = BigInt(Math.floor(dueAt)) * NS_PER_MS - now
-    return (parent?.pendingAt ?? now) + (delay > 0n ? delay : 0n)
+    return (parent?.notRunUntil ?? now) + (delay > 0n ? delay : 0n)
   }
 }
 

@@ -53,9 +53,7 @@ export interface OfferedRun {
   readonly run: string
   readonly isReported: boolean
   readonly isForeign: boolean
-  /** True if the copies come from a seal. They are the node's own versions, which no filter has to see again. */
-  readonly isSealed?: boolean
-  /** The last timestamp in that seal. */
+  /** Set if the copies come from a seal: its last timestamp. They are the node's own, so no filter sees them again. */
   readonly sealedAt?: bigint
   readonly sources: Sources
 }
@@ -106,10 +104,14 @@ export class Offer {
     this.#parts = parts
     this.#user = user
     this.#fork = parts.starts.forkOf(offered.run)
-    const trustedBy = offered.isSealed ? undefined : decision?.trustedBy
-    this.#writer = trustedBy ? trustedWriter(trustedBy, user) : user
     this.#offered = offered
+    const trustedBy = this.#isSealed ? undefined : decision?.trustedBy
+    this.#writer = trustedBy ? trustedWriter(trustedBy, user) : user
     this.#decision = decision
+  }
+
+  get #isSealed(): boolean {
+    return this.#offered.sealedAt !== undefined
   }
 
   async answer(copies: readonly Copy[]): Promise<CopyAnswer[]> {
@@ -145,7 +147,7 @@ export class Offer {
     const isPermitted = data
       ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
       : user.may('read', path) || mayConditionally(user, 'read', path)
-    const { isSealed } = this.#offered
+    const isSealed = this.#isSealed
     if (!isSealed && (!isPermitted || !state.isOpen(path, 'read')))
       return this.#answerUnreadable(copy)
     const isShown = isSealed || (await state.read(path, allowedScopes(user, path))) !== undefined
@@ -188,7 +190,7 @@ export class Offer {
    */
   async #try({ path, data, isRaw }: Copy): Promise<string | undefined> {
     const [{ state }, decision] = [this.#parts, this.#decision]
-    if (!decision || decision.drop || !data || this.#offered.isSealed) return undefined
+    if (!decision || decision.drop || !data || this.#isSealed) return undefined
     const mayConflict = !isRaw && state.parts.rules.filtersWrites(path)
     if (!mayConflict && !decision.dryRun && !decision.dismiss) return undefined
     let filtered: string | undefined
@@ -269,7 +271,7 @@ export class Offer {
     await addSource(store, this.#fork.from, { run: this.#offered.run, seq })
     await this.#noteTimes(due.map(({ copy }) => copy))
     const isRedated = form === 'redated'
-    const { isSealed = false } = this.#offered
+    const isSealed = this.#isSealed
     due.sort((a, b) => compare(timestampFor(a), timestampFor(b)))
     const writes = due.map((needed): ClientWrite => {
       const { path, data, created, stamp, isRaw } = needed.copy
@@ -304,13 +306,14 @@ export class Offer {
     if (rules.tasks.patterns.length === 0) return
     const { sealedAt } = this.#offered
     const times = copies.flatMap(({ path, stamp, created }): RecoveredTime[] => {
-      // The writes of one call count as simultaneous, so that a task is not taken for the author of its siblings.
+      // The writes of one call count as simultaneous, or a task would seem to have made those after its own.
       const writtenAt = sealedAt ?? stamp
       const written: RecoveredTime[] = [
         [path, writtenAt],
         [EVERYTHING, writtenAt],
       ]
-      const isCreatedByCall = sealedAt !== undefined && created === stamp
+      // A task can't have created an entry that the sealed call has. A repeated task gets its former key.
+      const isCreatedByCall = this.#isSealed && created === stamp
       return isCreatedByCall || rules.tasks.has(path)
         ? written
         : [...written, [collectionOf(path), created]]

@@ -75,7 +75,6 @@ export class SealOffer {
         run: position.run,
         isReported: this.#isReported,
         isForeign: false,
-        isSealed: true,
         sealedAt: copies.reduce((last, { stamp }) => (stamp > last ? stamp : last), 0n),
         sources: await readSources(this.#parts.store),
       },
