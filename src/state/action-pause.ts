@@ -34,7 +34,8 @@ export class ActionPause {
   readonly #store: PauseStore
   readonly #env: Env
   readonly #option: boolean | undefined
-  #isRestored = false
+  /** The time of the restore, while that pauses the node. */
+  #restoredMs: number | undefined
   /** The revision of the losses at the last read; undefined before the first. */
   #readAt: number | undefined
 
@@ -49,14 +50,14 @@ export class ActionPause {
   /** The cause of the pause as last read; undefined if there is none. */
   get cause(): PauseCause | undefined {
     if (this.#option !== undefined) return this.#option ? 'option' : undefined
-    if (this.#isRestored) return 'restore'
+    if (this.#restoredMs !== undefined) return 'restore'
     return this.lostRuns.length > 0 || this.losses.hasUnsaved ? 'loss' : undefined
   }
 
   refresh(): void {
     const stored = this.#store.noteNow(RECORD.actionsPausedAt)
-    const ageMs = stored ? nowMs(this.#env) - (unpack(stored) as number) : Infinity
-    this.#isRestored = ageMs < MAX_RESTORE_PAUSE_MS
+    const restoredMs = stored ? (unpack(stored) as number) : -Infinity
+    this.#restoredMs = nowMs(this.#env) - restoredMs < MAX_RESTORE_PAUSE_MS ? restoredMs : undefined
     this.lostRuns = this.losses.listOpen()
     this.#readAt = this.losses.revision
   }
@@ -64,7 +65,7 @@ export class ActionPause {
   refreshIfStale(): void {
     // Other servers of a shared store change its records too.
     const isCurrent = this.#readAt === this.losses.revision && this.#store.lead === undefined
-    if (!isCurrent || this.#isRestored) this.refresh()
+    if (!isCurrent || this.#restoredMs !== undefined) this.refresh()
   }
 
   /** @throws SKERRY_ACTIONS_PAUSED */
@@ -81,7 +82,10 @@ export class ActionPause {
    */
   async resume(isForced: boolean): Promise<void> {
     const ended = [{ name: RECORD.actionsPausedAt }, { name: RECORD.newStoreUntil }]
-    await this.losses.settle(this.lostRuns, isForced, ended)
+    // The clock of the machine that has restored may be ahead.
+    const lostUntilMs = Math.min(this.#restoredMs ?? Infinity, nowMs(this.#env))
+    const lostUntil = { name: RECORD.lostUntil, value: pack(lostUntilMs) }
+    await this.losses.settle(this.lostRuns, isForced, [...ended, lostUntil])
     this.refresh()
   }
 }

@@ -111,6 +111,10 @@ const BACKED_UP = {
   recoveredFrom: 'recovered from',
   /** On a node with scheduled tasks, the timestamp of the last recovered copy, by hashed path or collection. */
   recoveredUntil: 'recovered/',
+  /** The time up to which the last loss may have taken decisions, once an operator has resumed. */
+  lostUntil: 'lost-until',
+  /** The timestamp after which a task that has run again may have written before, by hashed loss and path. */
+  repeatedSince: 'repeated/',
   /** The number and time of the last decision of a transaction or call, for each of the last runs that made any. */
   lastDecisions: 'last decisions',
   /** The number of decisions in each earlier run. */

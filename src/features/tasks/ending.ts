@@ -10,15 +10,13 @@ import { allWithKey } from '../../state/writes/once.ts'
 import { asEffects, planAll } from '../../state/writes/plans.ts'
 import { isGlobDelete, type WriteRequest } from '../../state/writes/writing.ts'
 import type { Write } from '../../store/entry-store.ts'
-import { refuseIfRecovered } from './doubt.ts'
+import { guardRepeat, type PossibleRepeat } from './doubt.ts'
 
 export interface Ending {
   readonly path: string
   readonly key: string
-  /** Set if it may have run before a loss: the timestamp up to which it had not. */
-  readonly notRunUntil: bigint | undefined
-  /** True if an operator has retried it after it was in doubt. */
-  readonly isConfirmed: boolean
+  /** Set if it may have run before a loss. */
+  readonly repeat: PossibleRepeat | undefined
   /** The write that ends the task. */
   readonly end: Write
   /** Calls the task's `run`. */
@@ -44,10 +42,11 @@ export async function endWithRun(parts: StateParts, ending: Ending): Promise<voi
 
 /** Resolves to false if it has written nothing. The end of such a task is no decision, whose loss would pause the node. */
 async function attemptRun(
-  { store, functions, recoveredTimes }: StateParts,
-  { path, key, notRunUntil, isConfirmed, end, run, hasEffect, aborted }: Ending,
+  parts: StateParts,
+  { path, key, repeat, end, run, hasEffect, aborted }: Ending,
   attempt: Attempt,
 ): Promise<boolean> {
+  const { store, functions } = parts
   await attempt.trackRead(path)
   await store.catchUp?.()
   const isCancelled = readTask((await store.read(path))?.data).record.key !== key
@@ -58,7 +57,7 @@ async function attemptRun(
   // A task that sets itself again must not undo its cancel.
   const requests = allWithKey(returned, key)
     .filter((each) => !isCancelled || each.path !== path)
-    .map((each) => ({ ...each, [PARENT_TASK]: { key, notRunUntil } }))
+    .map((each) => ({ ...each, [PARENT_TASK]: { key, notRunUntil: repeat?.notRunUntil } }))
   if (requests.length === 0) {
     await store.write([attempt.check])
     return false
@@ -66,10 +65,7 @@ async function attemptRun(
   // The entry can't tell a task that another server has ended from a cancelled one, but the key can.
   const once: Write = { path, decide: () => undefined, idempotencyKey: key, requestDigest: 'task' }
   const { writes } = asEffects(await planAll(functions.planner, requests))
-  const guarded =
-    notRunUntil === undefined || isConfirmed
-      ? writes
-      : writes.map((write) => refuseIfRecovered(write, notRunUntil, recoveredTimes))
+  const guarded = repeat ? await guardRepeat(parts, path, repeat, { requests, writes }) : writes
   const plan = { writes: [once, attempt.check, end, ...guarded], result: () => [] }
   const { isRepeat } = await commitPlan(functions, () => plan, {})
   return !isRepeat

@@ -22,6 +22,7 @@ import {
   MAX_RETRY_MS,
   type Schedule,
 } from './definition.ts'
+import type { PossibleRepeat } from './doubt.ts'
 
 /**
  * A try patches only these fields, and the key if there is none. A whole write would undo a cancel that is on its way
@@ -124,18 +125,26 @@ export class TaskEntries {
     )
   }
 
-  /** Returns the timestamp after which a task may have run before a loss; undefined if no later write was recovered. */
-  findPossibleRunTime({ entry, dueAt }: RecordedTry): bigint | undefined {
-    const { recoveredTimes } = this.#parts
-    const { notRunUntil = '' } = readTask(entry.data).record
+  /** Returns undefined unless a loss or a recovered write is later than the time from which the task could run. */
+  findPossibleRepeat({ entry, dueAt }: RecordedTry): PossibleRepeat | undefined {
+    const { taskRepeats } = this.#parts
+    const { record } = readTask(entry.data)
     // The entry of a cron has none, and a link or an import may have brought any value.
-    const earliest = /^\d+$/.test(notRunUntil)
-      ? BigInt(notRunUntil)
+    const earliest = /^\d+$/.test(record.notRunUntil ?? '')
+      ? BigInt(record.notRunUntil!)
       : BigInt(Math.floor(dueAt)) * NS_PER_MS
     // A recovered task still existed at the time of its copy.
-    const recoveredAt = recoveredTimes.read(entry.path)
-    const latest = recoveredAt > earliest ? recoveredAt : earliest
-    return recoveredTimes.read(EVERYTHING) > latest ? latest : undefined
+    const recoveredAt = taskRepeats.readRecovered(entry.path)
+    const notRunUntil = recoveredAt > earliest ? recoveredAt : earliest
+    const { lostUntil } = taskRepeats
+    if (notRunUntil >= lostUntil && notRunUntil >= taskRepeats.readRecovered(EVERYTHING))
+      return undefined
+    const secondRunMs = this.#declared.schedule?.findNext(dueAt) ?? Infinity
+    return {
+      notRunUntil,
+      hasSeveralRuns: secondRunMs <= Number(lostUntil / NS_PER_MS),
+      isConfirmed: record.doubtedTry !== undefined,
+    }
   }
 
   /** Holds a task until an operator retries or deletes it. */

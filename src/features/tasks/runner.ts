@@ -207,8 +207,7 @@ export class TaskRunner {
     await endWithRun(this.#parts, {
       path,
       key,
-      notRunUntil: this.#entries.findPossibleRunTime(recorded),
-      isConfirmed: readTask(entry.data).record.doubtedTry !== undefined,
+      repeat: this.#entries.findPossibleRepeat(recorded),
       end,
       aborted,
       hasEffect: effect !== undefined,

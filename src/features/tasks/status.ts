@@ -142,7 +142,7 @@ function describeFailures(
     problems.push({
       says: `holds ${nameTasks(inDoubt)} that may have run before a loss, ${describe(doubted)}`,
       advice:
-        'If all that it writes is there, and it sets no task, delete it. Otherwise undo what has returned of its writes, and run skerry task retry with its path.',
+        'If all that it writes is there, and it sets no task, delete it. Otherwise undo what has returned of its writes, enter what its lost runs did elsewhere, such as charges, and run skerry task retry with its path.',
     })
   // A clock that ran ahead may have put the next try far into the future.
   const failing = troubled.find(

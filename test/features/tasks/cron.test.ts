@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { restoreBackup } from '../../../src/assembly/restore.ts'
 import type { AnyTask } from '../../../src/index.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -137,3 +139,45 @@ test('a clock that starts in 1970 begins nothing until it is set', async () => {
   await node.step(2 * HOUR)
   expect(await node.state.list('runs/*')).toMatchObject([{ data: '01-01T02:00' }])
 })
+
+test.for([
+  { days: 1, setsTask: true, isHeld: false },
+  { days: 2, setsTask: true, isHeld: true },
+  { days: 2, setsTask: false, isHeld: false },
+])(
+  'a restored cron is in doubt if it sets tasks for several lost times (%j)',
+  async ({ days, setsTask, isHeld }) => {
+    const bank = provider()
+    const run: AnyTask['run'] = (_read, _data, { now }) => [
+      {
+        op: 'set',
+        path: `${setsTask ? 'charges' : 'notes'}/${Math.floor(now / DAY)}`,
+        data: { dueAt: 0 },
+      },
+    ]
+    const tasks = {
+      'jobs/nightly': { cron: '0 2 * * *', timeZone: 'UTC', run },
+      'charges/*': { effect: bank.effect },
+    }
+    const lost = await openNode({ memory: false, data: scratchDir(), tasks })
+    await lost.step(0)
+    const backup = join(scratchDir(), 'backup')
+    await lost.ask('backup', backup)
+    for (let day = 0; day < days; day++) await lost.step(DAY)
+    await lost.server.close()
+    const keys = bank.keys()
+
+    const data = scratchDir()
+    vi.useFakeTimers({ toFake: ['Date'], now: lost.now() })
+    await restoreBackup(backup, data).finally(() => vi.useRealTimers())
+    const node = await openNode({ memory: false, data, tasks }, lost.clock)
+    expect(await node.ask('recover', '--resume')).toMatchObject({ code: 0 })
+    await node.step(0)
+    expect(bank.keys()).toEqual(keys)
+    expect((await node.status()).includes('may have run several times')).toBe(isHeld)
+
+    if (isHeld) await node.ask('task', 'retry', 'jobs/nightly')
+    await node.step(0)
+    expect(await node.dataAt('jobs/nightly')).toMatchObject({ dueAt: node.now() + 2 * HOUR })
+  },
+)

@@ -211,6 +211,38 @@ test('a task that runs again after a restore sets its tasks under their former k
   expect(await bill()).toEqual([9, 6])
 })
 
+test.for<[string, AnyTask['run'], boolean]>([
+  ['adds', pay, true],
+  ['pushes', (_read, _data, { now }) => [{ op: 'push', path: 'seats/*', data: { now } }], true],
+  [
+    'sets a new path',
+    (_read, _data, { now }) => [{ op: 'set', path: `seats/${now}`, data: {} }],
+    true,
+  ],
+  ['only patches', () => [{ op: 'patch', path: 'seats/1', data: { paid: 1 } }], false],
+])(
+  'a copy that returns after a task that %s has run again doubles nothing',
+  async ([, run, isConflict]) => {
+    const { node, call } = await openShop(run)
+    const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
+    await node.state.set('seats/1', { paid: 0 })
+    // The task is in the backup, since its seal is on the late device.
+    await node.state.set('charges/1', { dueAt: null })
+    const restore = await node.backup()
+    await call({ op: 'patch', id: '1', dueAt: 0 }, ada)
+    await restore()
+    await node.state.patch('charges/1', { dueAt: 0 })
+    await node.ask('recover', '--resume', '--force')
+    await node.server.runDueTasks()
+    const listSeats = async () => (await node.state.list('seats/*')).map(({ data }) => data)
+    const seats = await listSeats()
+    await ada.visit(node)
+    const { stdout } = await node.recover('--trust', 'ada')
+    expect(await listSeats()).toEqual(seats)
+    expect(stdout.includes('a scheduled task has run again')).toBe(isConflict)
+  },
+)
+
 test('the loss of tries, and of ends without writes, needs no force', async () => {
   const { node, bank, devices, call } = await openShop(() => [])
   const restore = await node.backup()

@@ -9,8 +9,8 @@ import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
 import { detached } from '../../../core/text.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
-import type { RecoveredTime } from '../../../state/recovered-times.ts'
 import type { State } from '../../../state/state.ts'
+import type { WriteTime } from '../../../state/task-repeats.ts'
 import { FROM_OUTBOX, RECOVERED, STORES_CALL } from '../../../state/writes/checks.ts'
 import type { ClientWrite } from '../../../state/writes/client-write.ts'
 import { mayRead, WriteGuard } from '../../../state/writes/guard.ts'
@@ -36,6 +36,7 @@ const UNREADABLE =
 const FOREIGN =
   'it is from another node, or from a time when this one ran without its data; --foreign takes it'
 const REFILTERED = 'a write filter would change the copy'
+const REPEATED = 'a scheduled task has run again, and the copy may have the work of its first run'
 const CALL = 'it is the call of an action, whose writes need --trust too'
 const RECOVERABLE = 'it can be recovered, so --dismiss keeps it'
 
@@ -176,9 +177,12 @@ export class Offer {
       stamp > store.time() && "the copy is dated after the node's time; try again later",
     ].find((each) => typeof each === 'string')
     const filtered = obstacle || lack.overwrite === 'keep' ? undefined : await this.#try(copy)
-    const conflict = filtered
-      ? [lack.conflict ?? [], REFILTERED].flat().join(', and ')
-      : lack.conflict
+    const { taskRepeats } = state.parts
+    const isRepeated = this.#listTimes(copy).some((time) => taskRepeats.mayBeRepeated(time))
+    const conflict =
+      [lack.conflict, isRepeated && REPEATED, filtered && REFILTERED]
+        .filter(Boolean)
+        .join(', and ') || undefined
     const hasActions = state.parts.rules.actions.all.length > 0
     const needsTrust = hasActions && !!obstacle && (obstacle === refusal || obstacle === CALL)
     return { ...lack, copy, entry, obstacle, needsTrust, conflict, filtered }
@@ -269,7 +273,8 @@ export class Offer {
     if (due.length === 0) return []
     const seq = Math.max(...due.map(({ copy }) => copy.position.seq))
     await addSource(store, this.#fork.from, { run: this.#offered.run, seq })
-    await this.#noteTimes(due.map(({ copy }) => copy))
+    const times = due.flatMap(({ copy }) => this.#listTimes(copy))
+    if (times.length > 0) await state.parts.taskRepeats.noteRecovered(times)
     const isRedated = form === 'redated'
     const isSealed = this.#isSealed
     due.sort((a, b) => compare(timestampFor(a), timestampFor(b)))
@@ -300,25 +305,20 @@ export class Offer {
     })
   }
 
-  /** Lets a scheduled task that runs again find out whether these copies may include its writes. */
-  async #noteTimes(copies: readonly Copy[]): Promise<void> {
-    const { rules, recoveredTimes } = this.#parts.state.parts
-    if (rules.tasks.patterns.length === 0) return
-    const { sealedAt } = this.#offered
-    const times = copies.flatMap(({ path, stamp, created }): RecoveredTime[] => {
-      // The writes of one call count as simultaneous, or a task would seem to have made those after its own.
-      const writtenAt = sealedAt ?? stamp
-      const written: RecoveredTime[] = [
-        [path, writtenAt],
-        [EVERYTHING, writtenAt],
-      ]
-      // A task can't have created an entry that the sealed call has. A repeated task gets its former key.
-      const isCreatedByCall = this.#isSealed && created === stamp
-      return isCreatedByCall || rules.tasks.has(path)
-        ? written
-        : [...written, [collectionOf(path), created]]
-    })
-    await recoveredTimes.raise(times)
+  /** Lists where and until when a copy may have the writes of scheduled tasks. */
+  #listTimes({ path, stamp, created }: Copy): WriteTime[] {
+    const { tasks } = this.#parts.state.parts.rules
+    if (tasks.patterns.length === 0) return []
+    // The writes of one call count as simultaneous, or a task would seem to have made those after its own.
+    const writtenAt = this.#offered.sealedAt ?? stamp
+    const written: WriteTime[] = [
+      [path, writtenAt],
+      [EVERYTHING, writtenAt],
+    ]
+    const isCreatedByCall = this.#isSealed && created === stamp
+    // A task that is set again gets its former key, so it needs no check.
+    if (isCreatedByCall || tasks.has(path)) return written
+    return [...written, [collectionOf(path), created]]
   }
 
   #listWritten(needed: Needed): void {
