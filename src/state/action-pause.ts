@@ -82,10 +82,19 @@ export class ActionPause {
    */
   async resume(isForced: boolean): Promise<void> {
     const ended = [{ name: RECORD.actionsPausedAt }, { name: RECORD.newStoreUntil }]
-    // The clock of the machine that has restored may be ahead.
-    const lostUntilMs = Math.min(this.#restoredMs ?? Infinity, nowMs(this.#env))
-    const lostUntil = { name: RECORD.lostUntil, value: pack(lostUntilMs) }
+    const lostUntil = { name: RECORD.lostUntil, value: pack(this.#findEndOfLoss()) }
     await this.losses.settle(this.lostRuns, isForced, [...ended, lostUntil])
     this.refresh()
+  }
+
+  /** Returns the time up to which the loss that has caused this pause may have taken decisions. */
+  #findEndOfLoss(): number {
+    const now = nowMs(this.#env)
+    // The clock of the machine that has restored may be ahead.
+    if (this.#restoredMs !== undefined) return Math.min(this.#restoredMs, now)
+    const stored = this.#store.noteNow(RECORD.lostUntil)
+    const lastMs = stored ? (unpack(stored) as number) : 0
+    // A late witness of the last loss pauses the node again.
+    return this.lostRuns.every(({ atMs }) => atMs <= lastMs) ? lastMs : now
   }
 }

@@ -9,6 +9,7 @@ import { Selection } from '../../state/reads/selection.ts'
 import {
   assignFields,
   computeKey,
+  markCronTime,
   MAX_DUE_MS,
   MIN_DUE_MS,
   readTask,
@@ -96,7 +97,7 @@ export class TaskEntries {
       if (!stored || typeof time !== 'number' || time > now) return undefined
       // A time of a schedule keeps its key if it comes again after a wrong clock. Other tasks without a key have come by
       // an import, or from a node that lacks the option.
-      const mark = record.cron ? `at ${time}` : `${wholeTimestamp(stored)}`
+      const mark = record.cron ? markCronTime(time) : `${wholeTimestamp(stored)}`
       const key = record.key ?? computeKey(path, mark, env.hash)
       const dueAt = record.dueAt ?? Math.min(findDueTime(stored), now)
       const attempt = tries + 1

@@ -76,6 +76,8 @@ export function assignFields(data: string, values: object): string {
   return joinFields(fields)
 }
 
+export const markCronTime = (ms: number): string => `at ${ms}`
+
 /** Computes the key of a task from something that tells it from all other tasks of its path. */
 export function computeKey(path: string, mark: string, hash: Hash): string {
   return hash(`${path}\n${mark}`).slice(0, KEY_DIGITS)

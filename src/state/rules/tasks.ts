@@ -5,7 +5,15 @@ import { isSameJson } from '../../core/json.ts'
 import { isObject } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Writer } from '../../store/entry-store.ts'
-import { assignFields, omitNodeFields, type ParentTask, readTask, splitTask } from './task-entry.ts'
+import {
+  assignFields,
+  markCronTime,
+  omitNodeFields,
+  type ParentTask,
+  readTask,
+  splitTask,
+  type TaskRecord,
+} from './task-entry.ts'
 
 const NEEDS_TIME =
   "it needs 'dueAt': milliseconds as from Date.now(), 0 for at once, or null to hold it"
@@ -21,7 +29,8 @@ interface TaskWrite {
   readonly parent?: ParentTask | undefined
 }
 
-type CreateKey = (path: string, parentKey: string | undefined) => string
+/** @param mark makes the key repeatable. Without it, the key is a new one. */
+type CreateKey = (path: string, mark: string | undefined) => string
 
 /** Decides who may change scheduled tasks, and what their entries must contain. */
 export class TaskRules {
@@ -71,7 +80,9 @@ export class TaskRules {
     own = omitNodeFields(check(own))
     const { dueAt } = readTask(own)
     if (dueAt === undefined) throw skerryError('TASK_INVALID', path, NEEDS_TIME)
-    const { tries, record } = readTask(isPatch || isRestored ? data : undefined)
+    const { tries, record: kept } = readTask(isPatch || isRestored ? data : undefined)
+    const record = { ...kept, ...(isPatch && this.#keepDueRun(path, before)) }
+    // A task that runs again after a restore must set its tasks under their former keys, or each would charge twice.
     const key = record.key ?? this.#createKey(path, parent?.key)
     const isMoved = dueAt && !isRestored && (!isPatch || dueAt !== readTask(before?.data).dueAt)
     const notRunUntil = `${this.#findEarliestRunTime(dueAt ?? 0, parent)}`
@@ -83,6 +94,13 @@ export class TaskRules {
     if (tries > 0) throw skerryError('TASK_INVALID', path, HAS_BEGUN)
     if (dueAt >= notBeforeMs) return assignFields(own, { _task: { key, notRunUntil } })
     return assignFields(own, { dueAt: notBeforeMs, _task: { key, dueAt, notRunUntil } })
+  }
+
+  /** A cron that is due keeps that run's time and key through a patch, since the run may have been before a loss. */
+  #keepDueRun(path: string, before: Entry | undefined): TaskRecord | undefined {
+    const { dueAt, record } = readTask(before?.data)
+    if (!record.cron || record.key || !dueAt || dueAt > this.#now() / NS_PER_MS) return undefined
+    return { dueAt, key: this.#createKey(path, markCronTime(dueAt)) }
   }
 
   /** If a parent runs for the second time, its first run may have set this task too, with the same delay. */

@@ -144,9 +144,11 @@ test.for([
   { days: 1, setsTask: true, isHeld: false },
   { days: 2, setsTask: true, isHeld: true },
   { days: 2, setsTask: false, isHeld: false },
+  { days: 1, setsTask: true, isHeld: false, isRetried: true },
+  { days: 2, setsTask: true, isHeld: true, isRetried: true },
 ])(
   'a restored cron is in doubt if it sets tasks for several lost times (%j)',
-  async ({ days, setsTask, isHeld }) => {
+  async ({ days, setsTask, isHeld, isRetried }) => {
     const bank = provider()
     const run: AnyTask['run'] = (_read, _data, { now }) => [
       {
@@ -171,6 +173,7 @@ test.for([
     vi.useFakeTimers({ toFake: ['Date'], now: lost.now() })
     await restoreBackup(backup, data).finally(() => vi.useRealTimers())
     const node = await openNode({ memory: false, data, tasks }, lost.clock)
+    if (isRetried) await node.ask('task', 'retry', 'jobs/nightly')
     expect(await node.ask('recover', '--resume')).toMatchObject({ code: 0 })
     await node.step(0)
     expect(bank.keys()).toEqual(keys)
