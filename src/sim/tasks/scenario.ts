@@ -52,6 +52,8 @@ class Office {
   #state: State | undefined
   #isCalm = false
   #isPaused = false
+  /** True once a backup is restored whose timestamps a fast clock had dated ahead. */
+  #hasRestoredWrongTimes = false
   #paths = 0
 
   constructor(world: World, defects: TaskDefects) {
@@ -241,8 +243,10 @@ class Office {
     const node = this.#node
     const copy = node.disk.copy()
     const goBack = this.#tickets.mark()
+    const hasWrongTimes = node.serving && node.store.stampsAheadMs > 0
     this.#world.note('the office is backed up')
     return () => {
+      this.#hasRestoredWrongTimes ||= hasWrongTimes
       node.lose(() => node.disk.restore(copy))
       goBack()
     }
@@ -299,7 +303,10 @@ class Office {
     // A wrong clock and a restore can leave the counter uncertain, which the status reports.
     const isUncertain = doubtfulCounts(node.disk.shown(TOTAL)!).length > 0
     const receipts = await readAll<string>('receipts/*')
-    this.#tickets.checkOutcomes(receipts, isUncertain ? undefined : total!.runs, reported)
+    // Timestamps that are corrected twice, before and after a restore, can cost an addition, as the manual says.
+    const hasLostAddition = this.#hasRestoredWrongTimes && total!.runs < receipts.length
+    const runs = isUncertain || hasLostAddition ? undefined : total!.runs
+    this.#tickets.checkOutcomes(receipts, runs, reported)
 
     const ticks = await readAll<number>('ticks/*')
     if (new Set(ticks).size < ticks.length) world.fail('once', 'a time of the cron has run twice')
