@@ -7,8 +7,8 @@ import type * as client from '../../src/client.ts'
 import type * as skerry from '../../src/index.ts'
 import type * as postgres from '../../src/postgres.ts'
 
-/** The commits of 0.2.0, 0.5.0 and 0.8.0. README.md says what each is kept for. */
-const BUILDS = ['af1b43ed', '5e9ff9c4', 'abd2df5e'] as const
+/** The commits of 0.2.0, 0.5.0, 0.8.0 and 0.9.0. README.md says what each is kept for. */
+const BUILDS = ['af1b43ed', '5e9ff9c4', 'abd2df5e', 'c1dcbf44'] as const
 
 type Commit = (typeof BUILDS)[number]
 
