@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { changedFiles } from './changed.js'
 
 /** Scripts of package.json; those that take longest without a cache begin first. */
-const CHECKS = ['format:check', 'lint:text', 'types', 'lint:types']
+const CHECKS = ['format:check', 'lint', 'types']
 const SOURCE = /\.([cm]?js|tsx?)$/
 
 const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'))

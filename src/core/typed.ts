@@ -23,7 +23,7 @@ type Covers<Key, P> = Key extends '**'
 declare const holds: unique symbol
 
 /** Carries `T` without using it, so that the paths of all types can be assigned to each other, as strings can. */
-// eslint-disable-next-line @typescript-eslint/no-unused-vars -- see above
+// oxlint-disable-next-line no-unused-vars -- see above
 interface Holding<_T> {
   readonly holding?: never
 }

@@ -90,7 +90,7 @@ function noSchema(): never {
   throw new TypeError('a built-in route must check its input without a schema of Fastify')
 }
 
-/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- built-in features add these members */
+/* oxlint-disable typescript/no-unsafe-declaration-merging -- built-in features add these members */
 export interface Server extends FeatureNode {}
 
 /** A Skerry node: a store, its data API, and an HTTP and WebSocket server. Create one with {@link createServer}. */

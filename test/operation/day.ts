@@ -1,6 +1,6 @@
 import { appendFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-// eslint-disable-next-line no-restricted-imports -- the day is a script that plays in real time
+// oxlint-disable-next-line no-restricted-imports -- the day is a script that plays in real time
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'

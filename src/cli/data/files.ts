@@ -162,7 +162,7 @@ async function printFile(path: string, flags: Flags): Promise<void> {
   const [hash, sum] = [hashIn(answer.headers.etag), createHash('sha256')]
   for await (const bytes of answer.pieces()) {
     sum.update(bytes)
-    // eslint-disable-next-line no-restricted-syntax -- a file's bytes are not text
+    // oxlint-disable-next-line skerry/no-raw-output -- a file's bytes are not text
     if (!process.stdout.write(bytes)) await once(process.stdout, 'drain')
   }
   if (sum.digest('hex') !== hash) throw skerryError('FILE_DAMAGED', hash)

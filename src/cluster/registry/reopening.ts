@@ -37,7 +37,7 @@ export class ReopeningRegistry extends RegistryProxy {
   protected async call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
     type Method = (...given: Given<V>) => Promise<Result<V>>
     const registry = this.#current
-    return (registry[verb] as Method).apply(registry, given)
+    return (registry[verb] as Method).call(registry, ...given)
   }
 
   get #current(): Registry {

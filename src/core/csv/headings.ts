@@ -1,4 +1,4 @@
-/* eslint-disable no-restricted-globals -- Dates here only convert given times in UTC, so nothing is read from the machine. */
+/* oxlint-disable no-restricted-globals -- Dates here only convert given times in UTC, so nothing is read from the machine. */
 
 /** The heading of the paths. It marks a table that `export` wrote, whose headings name their types. */
 export const PATH_HEADING = '$path'

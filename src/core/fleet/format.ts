@@ -23,7 +23,7 @@ export function spanOf(ms: number, parts = 2): string {
 
 /** Formats a time in UTC: `0` → `1970-01-01T00:00:00.000Z`. */
 export function formatTime(ms: number): string {
-  // eslint-disable-next-line no-restricted-globals -- It converts a given time, and reads no clock.
+  // oxlint-disable-next-line no-restricted-globals -- It converts a given time, and reads no clock.
   return new Date(ms).toISOString()
 }
 

@@ -53,7 +53,8 @@ export function overwritesIn(entry: Entry, result: Entry, exceptBy?: string): Ov
     }
     add(old, false)
     if (key === undefined || before.fields.get(key)?.added === undefined) continue
-    for (const { field, author, steps } of (tallies ??= talliesOf(before))) {
+    tallies ??= talliesOf(before)
+    for (const { field, author, steps } of tallies) {
       // A source's additions arrive in order, so the last replaced one stands for all.
       const step = field === key && steps.findLast(([stamp]) => stamp <= winner.stamp)
       if (step && step[0] > old.stamp) add({ stamp: step[0], author }, true)

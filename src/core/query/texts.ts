@@ -1,4 +1,4 @@
-/* eslint-disable no-restricted-globals -- Every time here has an offset and every collator a language, so nothing is read from the machine. */
+/* oxlint-disable no-restricted-globals -- Every time here has an offset and every collator a language, so nothing is read from the machine. */
 import { compareKeys, type Key } from './key.ts'
 
 /** Letters that Unicode does not split into a plain letter and an accent. */

@@ -3,7 +3,7 @@ import type { DataAt, PathsOf, TypedReads, Without } from '../../core/typed.ts'
 import type { Misspelt, StateWrite } from '../../state/typed-state.ts'
 import type { ValueWrite } from '../../state/writes/value-requests.ts'
 
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- only a task's author knows its types
+// oxlint-disable-next-line typescript/no-explicit-any -- only a task's author knows its types
 type Unchecked = any
 
 /** The circumstances of one try of a scheduled task. */

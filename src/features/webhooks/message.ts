@@ -10,7 +10,7 @@ export type Send = (message: Message, signal: AbortSignal) => Promise<void>
 /** Formats a change as Standard Webhooks recommends. Its data is not parsed, which would round large numbers. */
 export function messageFor({ entry, isDeferred }: TextChange, id: string): Message {
   const type = entry.data === null ? 'entry.deleted' : 'entry.updated'
-  // eslint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
+  // oxlint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
   const timestamp = new Date(writtenMs(entry)).toISOString()
   const fields = [`"path":${pathJson(entry.path)}`]
   if (entry.data !== null) fields.push(`"data":${entry.data}`)

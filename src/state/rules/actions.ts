@@ -7,7 +7,7 @@ import { assertParts, bySpecificity, isFunction, isSchema } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
 import { isStandardSchema, offeredJsonSchema } from './standard-schema.ts'
 
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- only an action's author knows its types
+// oxlint-disable-next-line typescript/no-explicit-any -- only an action's author knows its types
 type Unchecked = any
 
 /** An action with any arguments and paths. `defineAction` of `skerry/client` makes one whose types are checked. */

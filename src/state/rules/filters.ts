@@ -41,7 +41,7 @@ export interface WriteFilterContext<T = unknown> extends WriteContext {
  *   'log/*': { write: (path, line) => ({ line, level: 'info' }) },
  * }
  */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- only the filter's author knows the type of the data
+// oxlint-disable-next-line typescript/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
   /**
    * True allows reads, writes and deletes on a node that denies them by default (option `static`). It also exempts the

@@ -141,7 +141,8 @@ export class RedisSource {
       const sizes = await answered(Promise.all(fields.map((one) => this.#client.hstrlen(key, one))))
       for (let from = 0; from < fields.length;) {
         let to = from + 1
-        for (let bytes = 0; to < fields.length && (bytes += sizes[to]!) <= PAGE_BYTES;) to++
+        let bytes = 0
+        while (to < fields.length && bytes + sizes[to]! <= PAGE_BYTES) bytes += sizes[to++]!
         const some = fields.slice(from, to)
         const values = await answered(this.#client.hmgetBuffer(key, ...some))
         yield some.map((field, at) => [field, values[at] ?? new Uint8Array(0)])

@@ -35,7 +35,7 @@ export function createRunId(env: Env, ancestors: readonly string[], startMs: num
 export function parseRunFolder(folder: string): { id: string; startMs: number } | undefined {
   const id = folder.slice(RUNS.length, -1)
   if (!RUN_ID.test(id)) return undefined
-  // eslint-disable-next-line no-restricted-globals -- it reads no clock
+  // oxlint-disable-next-line no-restricted-globals -- it reads no clock
   return { id, startMs: Date.parse(id.replace(RUN_ID, '$2-$3-$4T$5:$6:$7.$8Z')) }
 }
 
