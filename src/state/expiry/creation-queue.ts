@@ -1,4 +1,5 @@
 import { compare, type Entry } from '../../core/entry.ts'
+import { collectionOf } from '../../core/path.ts'
 import type { Position } from '../../core/query/query.ts'
 import { BTree } from '../../core/tree.ts'
 import {
@@ -10,15 +11,23 @@ import {
 } from './expiry-queue.ts'
 import type { Limit } from '../rules/limit.ts'
 
+/** Entries by creation time, the oldest first. */
+type Places = BTree<Position, undefined>
+
 /**
- * Orders entries by creation time, to evict the oldest when a glob exceeds its entry limit. Scans the store once and
- * then follows changes, so evictions need no scan. Keeps each entry's path and creation time in memory.
+ * Orders the entries of each folder by creation time, to trim a folder that exceeds the entry limit. Scans the store
+ * once and then follows changes, so evictions need no scan. Keeps each entry's path and creation time in memory.
  */
 export class CreationQueue implements ExpiryQueue {
   readonly #visit: Visit
   readonly #limit: Limit
-  readonly #oldestFirst = new BTree<Position, undefined>(undefined, oldestFirst)
+  readonly #folders = new Map<string, Places>()
+  /** The entries of all folders, if the limit has a maximum age; otherwise empty. */
+  readonly #aging = createPlaces()
   readonly #createdByPath = new Map<string, bigint>()
+  /** The only folders that may have more than `#checkedCount` entries. */
+  readonly #grown = new Set<Places>()
+  #checkedCount = Infinity
   #isFilled = false
   #changesDuringScan: Map<string, Entry | undefined> | undefined
 
@@ -27,13 +36,13 @@ export class CreationQueue implements ExpiryQueue {
     this.#limit = limit
   }
 
-  get size(): number {
-    return this.#createdByPath.size
+  get soonest(): bigint | undefined {
+    const oldest = this.#aging.minKey()
+    return oldest && expiryByAge(oldest, this.#limit)
   }
 
-  get soonest(): bigint | undefined {
-    const oldest = this.#oldestFirst.minKey()
-    return oldest && expiryByAge(oldest, this.#limit)
+  exceeds(count: number): boolean {
+    return this.#foldersOver(count).size > 0
   }
 
   changed(path: string, after: Entry | undefined): void {
@@ -49,20 +58,34 @@ export class CreationQueue implements ExpiryQueue {
   async due(now: bigint, count: number) {
     if (!this.#isFilled) await this.#fill()
     const expired: Position[] = []
-    for (const place of this.#oldestFirst.keys()) {
+    for (const place of this.#aging.keys()) {
       const expiry = expiryByAge(place, this.#limit)
       if (expiry === undefined || expiry > now) break
       // All expired entries must be deleted before any other is trimmed to make room.
       if (expired.push(place) === MAX_EVICTIONS) return { evictions: expired, more: true }
     }
-    const excess = this.size - expired.length - count
-    const surplus = this.#surplus(expired.length, Math.min(excess, MAX_EVICTIONS))
-    return { evictions: [...expired, ...surplus], more: excess > surplus.length }
+    const evictions = [...expired]
+    for (const folder of this.#foldersOver(count)) {
+      const expiredHere = expired.filter((place) => folder.has(place)).length
+      for (const place of this.#surplus(folder, expiredHere, count))
+        if (evictions.push(place) === MAX_EVICTIONS) return { evictions, more: true }
+    }
+    return { evictions, more: false }
+  }
+
+  /** Finds the folders with more than `count` entries. Looks at all folders only if `count` has fallen. */
+  #foldersOver(count: number): ReadonlySet<Places> {
+    if (count < this.#checkedCount)
+      for (const folder of this.#folders.values()) this.#grown.add(folder)
+    this.#checkedCount = count
+    for (const folder of this.#grown) if (folder.size <= count) this.#grown.delete(folder)
+    return this.#grown
   }
 
   async #fill(): Promise<void> {
     // A scan that failed may have left entries that were deleted since.
-    for (const tracked of [this.#createdByPath, this.#oldestFirst]) tracked.clear()
+    for (const tracked of [this.#createdByPath, this.#folders, this.#aging, this.#grown])
+      tracked.clear()
     const changes = (this.#changesDuringScan = new Map<string, Entry | undefined>())
     try {
       await this.#visit(({ path, created }) => this.#track(path, created))
@@ -76,23 +99,44 @@ export class CreationQueue implements ExpiryQueue {
   #track(path: string, created: bigint | undefined): void {
     const before = this.#createdByPath.get(path)
     if (before === created) return
-    if (before !== undefined) this.#oldestFirst.delete({ path, created: before })
-    if (created === undefined) return void this.#createdByPath.delete(path)
-    this.#createdByPath.set(path, created)
-    this.#oldestFirst.set({ path, created }, undefined)
+    if (before !== undefined) this.#remove({ path, created: before })
+    if (created !== undefined) this.#add({ path, created })
   }
 
-  /** Picks `count` entries to trim to the limit. Skips the oldest `expired` entries, which are deleted anyway. */
-  #surplus(expired: number, count: number): Position[] {
-    const keepsOldest = this.#limit.keep === 'oldest'
-    const surplus: Position[] = []
-    let skipped = keepsOldest ? 0 : expired
-    for (const [place] of this.#oldestFirst[keepsOldest ? 'entriesReversed' : 'entries']()) {
-      if (surplus.length >= count) break
-      if (skipped-- <= 0) surplus.push(place)
-    }
-    return surplus
+  #add(place: Position): void {
+    const name = collectionOf(place.path)
+    const folder = this.#folders.get(name) ?? createPlaces()
+    this.#folders.set(name, folder)
+    folder.set(place, undefined)
+    if (folder.size > this.#checkedCount) this.#grown.add(folder)
+    if (this.#limit.maxAgeMs !== undefined) this.#aging.set(place, undefined)
+    this.#createdByPath.set(place.path, place.created)
   }
+
+  #remove(place: Position): void {
+    const name = collectionOf(place.path)
+    const folder = this.#folders.get(name)!
+    folder.delete(place)
+    if (folder.size === 0) this.#folders.delete(name)
+    this.#aging.delete(place)
+    this.#createdByPath.delete(place.path)
+  }
+
+  /** Picks the entries that trim a folder to `count`. Skips its oldest `expired` entries, which are deleted anyway. */
+  *#surplus(folder: Places, expired: number, count: number): Generator<Position> {
+    const keepsOldest = this.#limit.keep === 'oldest'
+    let skipped = keepsOldest ? 0 : expired
+    let excess = folder.size - expired - count
+    for (const [place] of folder[keepsOldest ? 'entriesReversed' : 'entries']()) {
+      if (skipped-- > 0) continue
+      if (excess-- <= 0) return
+      yield place
+    }
+  }
+}
+
+function createPlaces(): Places {
+  return new BTree<Position, undefined>(undefined, oldestFirst)
 }
 
 function oldestFirst(a: Position, b: Position): number {

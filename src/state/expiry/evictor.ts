@@ -59,7 +59,7 @@ export class Evictor {
       hasGrown ||= before === undefined
     }
     // Count only now, since a later delete of the commit may have made room.
-    if (hasGrown && this.#queue.size > this.#maxCount()) void this.#sweep()
+    if (hasGrown && this.#queue.exceeds?.(this.#maxCount())) void this.#sweep()
   }
 
   close(): void {

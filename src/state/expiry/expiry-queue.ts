@@ -17,15 +17,15 @@ export interface Eviction {
 
 /** Finds the entries that exceed a filter's limit or TTL. Times are nanoseconds since the epoch. */
 export interface ExpiryQueue {
-  /** The number of entries that count towards a limit; 0 if the rule does not limit their number. */
-  readonly size: number
   /** The time at which the next entry expires; undefined if none is known. */
   readonly soonest: bigint | undefined
+  /** True if a folder has more than `count` entries. Absent if the rule does not limit their number. */
+  exceeds?(count: number): boolean
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void
   /**
    * Lists the next batch of entries to evict.
-   * @param count the most entries that may remain
+   * @param count the most entries that may remain in each folder
    * @returns also `more`, true if further entries are due, and `advances`, true if the next call won't repeat this
    * batch
    */

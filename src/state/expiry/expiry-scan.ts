@@ -13,7 +13,6 @@ const MAX_COLLECTED = 100_000
 
 /** Finds expired entries by a full scan, and keeps only these in memory until they are evicted. */
 export class ExpiryScan implements ExpiryQueue {
-  readonly size = 0
   soonest: bigint | undefined
   readonly #visit: Visit
   readonly #retention: Retention

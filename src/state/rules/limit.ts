@@ -1,6 +1,9 @@
 /** Retention limits on the number and age of the entries that match a path pattern. */
 export interface Limit {
-  /** The maximum number of entries to keep: an integer of at least 1. Default: no limit. */
+  /**
+   * The maximum number of entries to keep in each folder, such as each room of a chat: an integer of at least 1.
+   * Default: no limit.
+   */
   readonly count?: number
   /** A dynamic alternative to `count`: a function that returns the current maximum number of entries to keep. */
   readonly countOf?: () => number

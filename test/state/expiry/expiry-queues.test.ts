@@ -51,7 +51,8 @@ test('an evicted entry stops counting before its commit is announced, unless it 
   const { evictions } = await queue.due(0n, 1)
   queue.changed('b', entryOf('b', 4n))
   for (const eviction of evictions) queue.evicted(eviction)
-  expect([queue.size, pathsOf((await queue.due(0n, 1)).evictions)]).toEqual([2, ['c']])
+  expect(pathsOf((await queue.due(0n, 1)).evictions)).toEqual(['c'])
+  expect([queue.exceeds(1), queue.exceeds(2)]).toEqual([true, false])
 })
 
 test.each([

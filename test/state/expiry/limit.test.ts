@@ -111,6 +111,36 @@ test.each<[Limit, string[]]>([
   await expect.poll(() => pathsOf(node, 'log/*')).toEqual(kept)
 })
 
+test.each<[Limit, string[]]>([
+  [{ count: 2 }, ['a/3', 'a/4', 'b/2', 'b/3', 'quiet/1']],
+  [{ count: 2, keep: 'oldest' }, ['a/1', 'a/2', 'b/1', 'b/2', 'quiet/1']],
+  [{ countOf: () => 1, maxAgeMs: 60_000 }, ['a/4', 'b/3', 'quiet/1']],
+])('the limit %j counts for each folder', async (limit, kept) => {
+  const paths = ['quiet/1', 'a/1', 'b/1', 'a/2', 'b/2', 'a/3', 'b/3', 'a/4']
+  const filters = { '*/*': { limit } }
+  const running = await limited(new Loop(), 'a', filters)
+  const earlier = await limited(new Loop(), 'a', {})
+  for (const node of [running, earlier]) await fill(node, paths)
+  const started = new State({ store: earlier.store, env: earlier.env, filters })
+  onTestFinished(() => started.close())
+  for (const state of [running.state, started]) await expect.poll(() => state.keys()).toEqual(kept)
+})
+
+test('a lower count trims every folder, and an expired entry makes room only in its own', async () => {
+  let count = 3
+  const limit = { countOf: () => count, maxAgeMs: 60_000 }
+  const node = await limited(new Loop(), 'a', { '*/*': { limit } })
+  await fill(node, ['a/old'])
+  node.env.advance(40_000)
+  await fill(node, ['a/1', 'a/2', 'b/1', 'b/2', 'b/3'])
+  count = 2
+  node.env.advance(40_000)
+  await expect.poll(() => node.state.keys()).toEqual(['a/1', 'a/2', 'b/2', 'b/3'])
+  count = 1
+  await fill(node, ['c/1'])
+  await expect.poll(() => node.state.keys()).toEqual(['a/2', 'b/3', 'c/1'])
+})
+
 test('a limit keeps the oldest entries, gets its size from countOf, and applies to existing entries', async () => {
   const loop = new Loop()
   const node = await limited(loop, 'a', {})
