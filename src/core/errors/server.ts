@@ -6,7 +6,7 @@ type Denial = 'route' | { readonly field: string }
 function adviseOn(cause: Denial | undefined): string {
   if (cause === undefined) return 'use a token that has it'
   if (cause === 'route')
-    return "a route without config.access needs it, so name there who may call this one, such as 'identity' for every caller"
+    return "a route without config.access needs it, so name there who may call this one, such as 'identity' for every caller with a token"
   return cause.field
     ? `the 'fields' of the permission don't include '${excerpt(cause.field)}'; leave it out of the patch`
     : "the entry must meet the 'where' of a permission before and after the write, and a permission with 'fields' allows only patches of those"

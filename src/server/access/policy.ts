@@ -11,7 +11,7 @@ export type Demand = readonly [verb: Verb, pattern: string]
  * The access that a route, socket or message requires:
  *
  * - `nothing`: no authentication
- * - `identity`: any principal
+ * - `identity`: any valid token, or anybody on a node without authentication
  * - `within`: the handler checks the permissions on the paths in the request, once it has read them
  * - a list of permissions, all of which are required
  */
@@ -46,6 +46,7 @@ export function enforceAccess(app: FastifyInstance): void {
       throw skerryError('OPTION_INVALID', `config.access of ${route.url}`, access, why)
     }
     route.config = { ...route.config, access }
+    if (access === 'identity') route.onRequest = [...[route.onRequest ?? []].flat(), requireToken]
     if (typeof access === 'string') return
     const isForgotten = named === undefined && !route.url.startsWith('/_skerry/')
     const demandsOf = typeof access === 'function' ? access : () => access
@@ -58,6 +59,13 @@ export function enforceAccess(app: FastifyInstance): void {
     }
     route.onRequest = [...[route.onRequest ?? []].flat(), ask]
   })
+}
+
+/** Refuses visitors: callers with the permissions of `anonymous`, and those of a static node without tokens. */
+function requireToken({ principal }: FastifyRequest, _reply: unknown, done: () => void): void {
+  if (!principal.authenticated && principal !== EVERYONE)
+    throw skerryError('UNAUTHENTICATED', 'no token was sent')
+  done()
 }
 
 /**

@@ -22,7 +22,7 @@ async function createNode() {
 test.each<[object, number[]]>([
   [{}, [401, 403, 200]],
   [{ access: [['read', 'sales/*']] }, [401, 200, 200]],
-  [{ access: 'identity' }, [200, 200, 200]],
+  [{ access: 'identity' }, [401, 200, 200]],
   [{ open: true }, [200, 200, 200]],
 ])('a route with %j answers a visitor, a user and an operator by %j', async (config, expected) => {
   const node = await createNode()
@@ -33,6 +33,16 @@ test.each<[object, number[]]>([
     const asked = [{}, ...callers].map((headers) => node.app.inject({ url, headers }))
     expect((await Promise.all(asked)).map(({ statusCode }) => statusCode)).toEqual(expected)
   }
+})
+
+test.each([
+  [{}, 200],
+  [{ static: true }, 401],
+])("'identity' on a node without tokens and with %j answers %i", async (options, expected) => {
+  const node = await createServer({ memory: true, port: 0, ...options })
+  onTestFinished(() => node.close())
+  node.app.get('/_mine', { config: { access: 'identity' } }, async () => 'salaries')
+  expect((await node.app.inject('/_mine')).statusCode).toBe(expected)
 })
 
 test("the refusal by a program's route without access names that cause", async () => {
