@@ -45,7 +45,7 @@ declare module '../../server/feature.ts' {
     /**
      * Runs one read-only SQL statement on the node's data directory, in another thread. Read filters don't apply.
      * Statements run one at a time, each to its end.
-     * @param values one for each `?` of the statement
+     * @param values one for each `?` of the statement; a whole number is bound as an integer
      * @returns an object for each row, at most 64 MiB in all
      * @throws SKERRY_SQL_FAILED
      * @example await server.sql('select count(*) as sales from entries where path glob ?', ['sales/*'])

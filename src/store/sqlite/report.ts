@@ -20,7 +20,11 @@ export async function runReport<Row>(
 ): Promise<Row[]> {
   try {
     assertOneStatement(sql)
-    const thread = startThread(SQLITE_REPORT, { file: join(dir, DATABASE), sql, values })
+    const thread = startThread(SQLITE_REPORT, {
+      file: join(dir, DATABASE),
+      sql,
+      values: toParameters(values),
+    })
     // The thread closes the file after it has answered.
     const ended = new Promise((resolve) => thread.on('exit', resolve))
     const answer = once(thread, 'message')
@@ -30,6 +34,26 @@ export async function runReport<Row>(
   } catch (error) {
     throw skerryErrorFrom(error, 'SQL_FAILED', messageOf(error))
   }
+}
+
+/**
+ * Converts values for node:sqlite, which binds every number as a REAL and `NaN` as NULL, and takes an object such as a
+ * `Date` for named parameters.
+ */
+function toParameters(values: readonly SqlValue[]): SqlValue[] {
+  if (!Array.isArray(values)) throw new Error('its values must be an array, with one for each ?')
+  return Array.from(values, (value: unknown, at) => {
+    if (Number.isSafeInteger(value)) return BigInt(value as number)
+    if (isSqlValue(value)) return value
+    const types = 'a string, a number other than NaN, a bigint, a Uint8Array or null'
+    throw new Error(`its value ${at + 1} must be ${types}`)
+  })
+}
+
+function isSqlValue(value: unknown): value is SqlValue {
+  if (typeof value === 'number') return !Number.isNaN(value)
+  if (typeof value === 'string' || typeof value === 'bigint') return true
+  return value === null || value instanceof Uint8Array
 }
 
 /** Throws if a second statement follows the first. SQLite would ignore it. */
