@@ -1,6 +1,7 @@
 import { isAppVersion } from '../core/devices.ts'
 import type { Migrations } from '../core/migration.ts'
 import { optionsMistake, tokenMistake } from '../core/mistakes/arguments.ts'
+import { placeholderMistake } from '../core/mistakes/placeholder.ts'
 import { warningOnce } from '../core/warning-once.ts'
 import type { Target } from './connection.ts'
 import { clientError, refuseMistake } from './error.ts'
@@ -196,6 +197,8 @@ export function keptTargetsOf(keep: readonly (string | KeptList)[]): KeptTarget[
   return given.map((each) => {
     const { glob, where, readable, index, files }: KeptList =
       typeof each === 'string' ? { glob: each } : each
+    const mistake = placeholderMistake(glob)
+    if (mistake !== undefined) refuse('keep', mistake)
     if (files !== undefined && typeof files !== 'boolean') refuse('files', 'use true or false')
     return { target: targetFor(glob, { where, readable }), index: [...(index ?? [])], files }
   })

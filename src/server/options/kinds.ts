@@ -2,6 +2,7 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { type Removed, removedError } from '../../core/removed.ts'
 import { assertKey } from '../../core/path.ts'
 import { checkLocalPath } from '../../core/local-path.ts'
+import { placeholderMistake } from '../../core/mistakes/placeholder.ts'
 import { isRecord } from '../../core/value.ts'
 
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
@@ -104,11 +105,35 @@ export const directory: typeof anyDirectory = {
   read: (name, given) => checkLocalPath(name, anyDirectory.read(name, given)),
 }
 
-/** The option type for a path, a glob or `**`. A bad value throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */
-export const pattern = text('<path>', 'a path or glob', (given) => {
-  assertKey(given)
-  return true
-})
+const anyPattern = text('<path>', 'a path or glob')
+
+/** The option type for a path, a glob or `**`. A bad path throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */
+export const pattern: typeof anyPattern = {
+  ...anyPattern,
+  read(name, given) {
+    assertKey(anyPattern.read(name, given))
+    refusePlaceholder(name, given)
+    return given
+  },
+}
+
+/** @throws SKERRY_OPTION_INVALID if a path or glob has a segment such as `{team}` or `:id` */
+export function refusePlaceholder(name: string, path: string): void {
+  const mistake = placeholderMistake(path)
+  if (mistake !== undefined) invalid(name, path, mistake)
+}
+
+/** Extends an option type for an object whose keys are paths or globs, so that it checks these keys. */
+export function keyedByPattern<T extends object>(kind: Kind<T, T>): Kind<T, T> {
+  return {
+    ...kind,
+    read(name, given) {
+      const read = kind.read(name, given)
+      for (const path of Object.keys(read)) pattern.read(name, path)
+      return read
+    },
+  }
+}
 
 export function list<In, Out>(
   each: Kind<In, Out>,
@@ -166,6 +191,7 @@ function assertPath(name: string, path: string): void {
   } catch (error) {
     throw skerryErrorFrom(error, 'OPTION_INVALID', name, path, messageOf(error))
   }
+  refusePlaceholder(name, path)
 }
 
 export function object<T extends object>(

@@ -20,6 +20,7 @@ import {
   alwaysOn,
   byPath,
   directory,
+  keyedByPattern,
   list,
   oneOf,
   pattern,
@@ -207,12 +208,12 @@ const data = group('Data', {
     unset: 'a day',
   },
   filters: {
-    kind: value<Filters>('filters by path or glob', isRecord),
+    kind: keyedByPattern(value<Filters>('filters by path or glob', isRecord)),
     text: '[Filters and hooks](features/filters.md) by path or glob.',
     default: {},
   },
   actions: {
-    kind: value<Actions>('actions by the glob of their calls', isRecord),
+    kind: keyedByPattern(value<Actions>('actions by the glob of their calls', isRecord)),
     text: '[Actions](guides/actions.md) by the glob of their calls.',
     unset: 'none',
   },

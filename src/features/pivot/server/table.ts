@@ -1,12 +1,12 @@
-import { assertKey, EVERYTHING } from '../../../core/path.ts'
+import { EVERYTHING } from '../../../core/path.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import { isPivotPath } from '../protocol/keys.ts'
 import { hostAndPort } from '../../../server/options/addresses.ts'
-import { list, text, toggle, value, whole } from '../../../server/options/kinds.ts'
+import { list, pattern, text, toggle, value, whole } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 
 const pivotPath = text('<path>', 'one path, or a glob that ends in its only *', (given) => {
-  assertKey(given)
+  pattern.read('nodesKey', given)
   return given !== EVERYTHING && isPivotPath(given)
 })
 

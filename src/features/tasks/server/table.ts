@@ -1,7 +1,15 @@
 import { NODE_ID } from '../../../core/entry.ts'
-import { assertKey, isGlob } from '../../../core/path.ts'
+import { isGlob } from '../../../core/path.ts'
 import { isRecord } from '../../../core/value.ts'
-import { invalid, type Kind, object, text, value, whole } from '../../../server/options/kinds.ts'
+import {
+  invalid,
+  keyedByPattern,
+  type Kind,
+  object,
+  text,
+  value,
+  whole,
+} from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 import type { AnyTask, Tasks } from '../definition.ts'
 
@@ -24,7 +32,6 @@ const task = object<AnyTask>(
 )
 
 function readTask(name: string, pattern: string, given: AnyTask): AnyTask {
-  assertKey(pattern)
   const read = task.read(name, given)
   const { effect, run, cron, timeZone, attempts, concurrency } = read
   const refuse = (why: string) => invalid(name, given, why)
@@ -55,7 +62,7 @@ const tasks: Kind<Tasks, Tasks> = {
 
 export const taskOptions = group('Data', {
   tasks: {
-    kind: tasks,
+    kind: keyedByPattern(tasks),
     text: '[Scheduled tasks](guides/scheduled-tasks.md) by the glob of their entries.',
     default: {},
   },
