@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { containing } from '../../server/logbook.ts'
 
 test('server.sql binds whole numbers as integers, and refuses values that SQLite lacks', async () => {
   const node = await createServer({ data: scratchDir(), port: 0 })
@@ -13,7 +14,7 @@ test('server.sql binds whole numbers as integers, and refuses values that SQLite
   for (const value of [new Date(0), { id: 1 }, [1], true, undefined, NaN]) {
     await expect(node.sql('select ?', [value as never])).rejects.toMatchObject({
       code: 'SKERRY_SQL_FAILED',
-      message: expect.stringContaining('its value 1 must be a string'),
+      message: containing('its value 1 must be a string'),
     })
   }
   await expect(node.sql('select ?', 'ab' as never)).rejects.toThrow('must be an array')
