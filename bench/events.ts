@@ -13,9 +13,7 @@ import { builtEvents } from './lib/side.ts'
 // each node, every acknowledgement synced on a quorum of them; then a scan of the cluster. Last, the
 // CPU time of a sweep over an unchanged log, beside one that compares every event.
 //
-// The coordinator is measured as it is built. `tsx` names every closure that is kept in a variable,
-// each time it is made; the code beside it here keeps none there on its hot path, so neither side
-// pays for that.
+// The coordinator is measured as it is built.
 
 const { createCoordinator, eventRoutes, generateKey, HttpTransport, openEventLog, openEngine } =
   await builtEvents()

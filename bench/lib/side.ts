@@ -65,7 +65,7 @@ export async function startSide(file: string, name: string, ...given: string[]):
   }
 }
 
-/** The package as it is built: what `tsx` makes of the sources is slower. */
+/** The package as it is built, which is what users run. */
 export async function builtPackage(): Promise<typeof import('../../src/index.ts')> {
   return (await built('index')) as typeof import('../../src/index.ts')
 }

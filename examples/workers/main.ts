@@ -12,7 +12,7 @@ import type { Report } from './worker.ts'
 
 // Four worker processes poll the files of this repository, each file by exactly one of them, while
 // one is killed, one is drained and one joins. Needs Redis: REDIS_URL, or redis-server on PATH.
-//   npx tsx examples/workers/main.ts
+//   node examples/workers/main.ts
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const files = ['src', 'docs', 'test']

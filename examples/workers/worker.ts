@@ -7,7 +7,7 @@ import { createCluster } from '../../src/cluster.ts'
 import { options } from './options.ts'
 
 // One worker: it polls the files that are its own, and reports those that changed since last time.
-//   tsx examples/workers/worker.ts ID REDIS_URL
+//   node examples/workers/worker.ts ID REDIS_URL
 
 /** What a worker reports: fenced by its epoch. */
 export interface Report {

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { run } from '../cli/command.ts'
 import { freePort, skipWithoutAddress } from '../support/free-port.ts'
@@ -43,11 +42,9 @@ function saved(page: string, changes: Readonly<Record<string, string>> = {}, nth
     expect(code).toContain(printed)
     code = code.replaceAll(printed, used)
   }
-  writeFileSync(
-    join(dir, `${nameOf(program)}.mjs`),
-    transformSync(code, { loader: program.language as 'js' | 'ts' }).code,
-  )
-  return `${nameOf(program)}.mjs`
+  const file = `${nameOf(program)}.m${program.language}`
+  writeFileSync(join(dir, file), code)
+  return file
 }
 
 async function outputOf(page: string, nth = 0): Promise<string> {

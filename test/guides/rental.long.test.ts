@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
@@ -16,11 +15,10 @@ import { background } from '../starters/project.ts'
 shareChromium()
 
 const PATIENT = { timeout: 30_000 }
-const TSX = pathToFileURL(join(root, 'node_modules/tsx/dist/loader.mjs')).href
 
 async function start(cwd: string, PORT = '0') {
-  const [, program = ''] = /^npx tsx (\S+)$/m.exec(read('docs/guides/business.md'))!
-  const command = [process.execPath, '--import', TSX, join(root, program)]
+  const [, program = ''] = /^node (\S+)$/m.exec(read('docs/guides/business.md'))!
+  const command = [process.execPath, join(root, program)]
   const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT } })
   return { url: new URL(/Open (\S+)/.exec(output())![1]!), stop: () => kill('SIGINT'), output }
 }

@@ -46,8 +46,8 @@ export async function background([command, ...args]: string[], ready: RegExp, gi
 }
 
 export async function start(cwd: string, env: Record<string, string>) {
-  const [command, link] = [[process.execPath, '--import', 'tsx', 'start.ts'], /^\w+: +(http\S+)\s/m]
-  const running = await background(command, link, { cwd, env })
+  const link = /^\w+: +(http\S+)\s/m
+  const running = await background([process.execPath, 'start.ts'], link, { cwd, env })
   return { ...running, link: link.exec(running.output())![1]! }
 }
 

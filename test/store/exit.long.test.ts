@@ -1,11 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { createRequire } from 'node:module'
-import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../cli/command.ts'
 
 const SQLITE = new URL('../../src/store/sqlite/', import.meta.url).href
-const TSX = pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href
 
 /** Runs `program` beside the writer thread of a new database, and returns how its process has ended. */
 function endingOf(program: string) {
@@ -22,11 +19,7 @@ function endingOf(program: string) {
     const writer = new WriterThread('.')
     ${program}`
   const options = { cwd: scratchDir(), encoding: 'utf8', timeout: 60_000 } as const
-  const ending = spawnSync(
-    process.execPath,
-    ['--import', TSX, '--input-type=module', '-e', source],
-    options,
-  )
+  const ending = spawnSync(process.execPath, ['--input-type=module', '-e', source], options)
   return { status: ending.status, stderr: ending.stderr }
 }
 
