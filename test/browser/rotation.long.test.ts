@@ -7,7 +7,7 @@ import type { RotationDriver } from './pages/rotation.ts'
 
 shareChromium()
 
-test.for(['0.5.0', '0.8.0', 'current'] as const)(
+test.for(['0.9.0', 'current'] as const)(
   'a token rotates beside a tab of %s: the writes of both arrive once, and an erase ends both',
   async (build, context) => {
     const why = whyNoChromium()

@@ -19,14 +19,14 @@ async function start(create: Create, ...given: Parameters<Create>): Promise<Serv
   return node
 }
 
-describe.each(['this release', '0.8.0'])('a mixed cluster whose registry is on %s', (hosting) => {
-  /** Starts the host of the registry, a member of 0.8.0 and one of this release. */
+describe.each(['this release', '0.9.0'])('a mixed cluster whose registry is on %s', (hosting) => {
+  /** Starts the host of the registry, a member of 0.9.0 and one of this release. */
   async function startMixed() {
-    const released = (await releasedBuild('abd2df5e')).createServer
+    const released = (await releasedBuild('c1dcbf44')).createServer
     const time = new PacedEnv()
     const cluster = { leaseMs: 2000, slots: SLOTS }
     const common = { port: 0, events: PATIENT_EVENTS }
-    const createHost = hosting === '0.8.0' ? released : createServer
+    const createHost = hosting === '0.9.0' ? released : createServer
     const host = await start(createHost, { ...common, id: 'host', memory: true, cluster }, time)
     const member = { ...common, cluster: { ...cluster, registry: host.url } }
     const oldOptions = { ...member, id: 'old', data: scratchDir() }
@@ -99,10 +99,10 @@ describe.each(['this release', '0.8.0'])('a mixed cluster whose registry is on %
 })
 
 test.each(['slots', 'rendezvous', 'maglev', 'ketama', 'crc32'] as const)(
-  'the ring %s names the same owners and fallbacks as in 0.8.0',
+  'the ring %s names the same owners and fallbacks as in 0.9.0',
   async (ring) => {
     const found = []
-    for (const release of [{ createServer }, await releasedBuild('abd2df5e')]) {
+    for (const release of [{ createServer }, await releasedBuild('c1dcbf44')]) {
       const options = { ring, slots: SLOTS, weight: 0, monitor: false }
       const node = await start(release.createServer, { port: 0, memory: true, cluster: options })
       for (const [id, weight] of Object.entries({ c: 1, a: 2.5, d: 1, b: 1 }))

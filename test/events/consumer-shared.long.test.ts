@@ -1,9 +1,6 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { sleep } from '../../src/core/sleep.ts'
 import { type ConsumedEvent, generateKey } from '../../src/events.ts'
-import { createServer } from '../../src/index.ts'
-import { scratchDir } from '../cli/command.ts'
-import { releasedBuild } from '../released/builds.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 import { FAST, pair, skerry } from './consumer-pair.ts'
 import { group, IDS } from './group.ts'
@@ -190,34 +187,4 @@ test('one call forgets a progress whose deletion outlasts the timeout of a call'
   })
   expect(await env.pass(site.at('a1').forgetConsumer('totals'))).toBe(true)
   for (const id of IDS) expect(await site.at(id).consumerNames()).toEqual([])
-})
-
-test('a shared consumer waits for a member on 0.5.0, and gets its events once it is upgraded', async () => {
-  const { a } = await pair(LEASE_MS)
-  const cluster = { slots: 8, leaseMs: LEASE_MS, registry: a.url }
-  const options = { id: 'c', data: scratchDir(), cluster, events: PATIENT_EVENTS }
-  const start = async (create: typeof createServer, port: number) => {
-    const node = await create({ ...options, port })
-    onTestFinished(() => node.close())
-    await node.listen()
-    await node.joined()
-    await expect.poll(() => [a, node].map(({ events }) => events.status().peers)).toEqual([2, 2])
-    return node
-  }
-  const old = await start((await releasedBuild('5e9ff9c4')).createServer, 0)
-  const handled: unknown[] = []
-  const handler = ({ event }: ConsumedEvent) => handled.push(event)
-  const unshared = old.events.consume('totals', handler, FAST)
-  const worker = a.cluster.worker('a')
-  await worker.start()
-  const shared = a.events.consume('totals', handler, { ...FAST, worker })
-  await expect.poll(() => shared.status().shared?.blocked).toMatch(/on c; calls to c fail/)
-  await a.events.put(generateKey(), 2)
-  await expect.poll(() => handled).toEqual([1, 2])
-  await unshared.close()
-  await old.events.put(generateKey(), 3)
-  const { port } = new URL(old.url)
-  await old.close()
-  await start(createServer, Number(port))
-  await expect.poll(() => handled).toEqual([1, 2, 3])
 })

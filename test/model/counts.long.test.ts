@@ -36,10 +36,6 @@ class Machine {
     onTestFinished(() => this.server?.close())
   }
 
-  get isNew(): boolean {
-    return this.create === createServer
-  }
-
   async start(options: ServerOptions = {}): Promise<void> {
     await this.server?.close()
     const { id, data } = this
@@ -47,8 +43,7 @@ class Machine {
       id,
       data,
       port: 0,
-      merge: this.isNew ? [] : [PATH],
-      filters: this.isNew ? { [PATH]: { write } } : {},
+      filters: { [PATH]: { write } },
       ...options,
     })
     await this.server.listen()
@@ -87,30 +82,25 @@ class Fleet {
 
   /** Plays the steps with a stocktake among them. Tills deliver at the end. */
   async trade(all: readonly Step[]): Promise<void> {
-    const office = this.#machines[0]!
     const deliveries: (() => Promise<unknown>)[] = []
     const stocktake = all[0]!.n % 30
     for (const [place, { kind, at: number, n }] of all.entries()) {
       const at = this.#machines[number]!
-      // An earlier release knows neither nested fields nor the rows of others, and keeps few times of its own.
-      const isAllNew = this.#machines.every(({ isNew }) => isNew)
-      const mayNest = at.isNew && office.isNew
-      if (place === stocktake) await this.write(isAllNew ? at : office, 'patch', { left: 500 })
+      if (place === stocktake) await this.write(at, 'patch', { left: 500 })
       if (kind === 'price') await this.write(at, 'patch', { price: n })
-      else if (kind === 'size' && mayNest) await this.write(at, 'add', { sizes: { m: -n } })
-      else if (kind === 'check' && mayNest)
-        await this.write(at, 'patch', { sizes: { [`s${n % 3}`]: n } })
-      else if (kind === 'key' && isAllNew) await this.#sellWithKey(at, n, place < stocktake)
+      else if (kind === 'size') await this.write(at, 'add', { sizes: { m: -n } })
+      else if (kind === 'check') await this.write(at, 'patch', { sizes: { [`s${n % 3}`]: n } })
+      else if (kind === 'key') await this.#sellWithKey(at, n, place < stocktake)
       else if (kind === 'retry') await this.#keyed[n % this.#keyed.length]?.send(at)
-      else if (kind === 'carry' && isAllNew) await carry(this.#machines[n % 4]!, at)
-      else if (kind === 'tablet' && isAllNew && !at.hasGoneBack) await this.#visit(at, n)
-      else if (kind === 'crates' && isAllNew && n % 2 === 0) {
+      else if (kind === 'carry') await carry(this.#machines[n % 4]!, at)
+      else if (kind === 'tablet' && !at.hasGoneBack) await this.#visit(at, n)
+      else if (kind === 'crates' && n % 2 === 0) {
         await this.#record({ op: 'add', path: PATH, data: { left: -n } })
         await at.server.state.add(PATH, { crates: -n })
-      } else if (kind === 'till' || (kind === 'crates' && isAllNew)) {
+      } else if (kind === 'till' || kind === 'crates') {
         const deliver = await this.#sellOffline(n, kind === 'till' ? 'left' : 'crates')
         deliveries.push(() => deliver(at))
-      } else if (kind === 'again' && office.isNew && this.#sales.length > 0) {
+      } else if (kind === 'again' && this.#sales.length > 0) {
         const deliver = this.#sales.at(-1 - (n % Math.min(3, this.#sales.length)))!
         deliveries.push(() => deliver(at))
       } else await this.write(at, 'add', { left: -n })
@@ -211,29 +201,20 @@ async function carry(from: Machine, to: Machine): Promise<void> {
   expect(await imported.json()).not.toHaveProperty('skipped')
 }
 
-/** Starts a node of 0.8.0, since no later one links with a node that has merge metadata of format 4. */
-async function startRelay(shop: string, office: Machine): Promise<Machine> {
-  const relay = new Machine(`${shop}-relay`, (await releasedBuild('abd2df5e')).createServer)
-  await relay.start({ leader: office.server.url })
-  return relay
-}
-
-async function open(old?: 'office' | 'south', commit: 'af1b43ed' | 'abd2df5e' = 'af1b43ed') {
-  const { createServer: released } = await releasedBuild(commit)
+async function open(old?: 'office' | 'south') {
+  const { createServer: released } = await releasedBuild('c1dcbf44')
   const machines = ['office', 'north', 'south', 'back-room'].map(
     (id) => new Machine(id, id === old ? released : createServer),
   )
   const [office, north, south, backRoom] = machines as [Machine, Machine, Machine, Machine]
   await Promise.all([office.start(), backRoom.start()])
-  const northLeader = old === 'office' ? await startRelay('north', office) : office
-  const southLeader = old === undefined ? office : await startRelay('south', office)
   const restart = (isLinked: boolean) =>
     Promise.all([
       north.start({
         peers: [backRoom.server.url],
-        ...(isLinked && { leader: northLeader.server.url }),
+        ...(isLinked && { leader: office.server.url }),
       }),
-      south.start(isLinked ? { leader: southLeader.server.url } : {}),
+      south.start(isLinked ? { leader: office.server.url } : {}),
     ])
   const fleet = new Fleet(machines)
   const link = (when: string) => restart(true).then(() => fleet.agrees(when))
@@ -257,7 +238,7 @@ test.each(seeds)(
       await fleet.trade(days.pop()!)
       await link(when)
     }
-    await day('with a shop of af1b43ed')
+    await day('with a shop of 0.9.0')
     const backup = scratchDir()
     await south.server.close()
     cpSync(south.data, backup, { recursive: true })
@@ -276,14 +257,12 @@ test.each(seeds)(
   },
 )
 
-test.each(
-  seeds.flatMap((seed) => (['af1b43ed', 'abd2df5e'] as const).map((at) => [at, seed] as const)),
-)(
-  'additions add up through an office of %s, seed %i',
+test.each(seeds)(
+  'additions add up through an office of 0.9.0, seed %i',
   { timeout: 300_000 },
-  async (commit, seed) => {
+  async (seed) => {
     const [first, second] = await fc.sample(fc.noBias(steps), { seed, numRuns: 2 })
-    const { fleet, link, cut } = await open('office', commit)
+    const { fleet, link, cut } = await open('office')
     await fleet.trade(first!)
     await fleet.agrees('while linked')
     await cut()

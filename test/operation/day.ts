@@ -82,7 +82,7 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
   const disk = smallDisk(128) ?? context.skip('no file system may be mounted here')
   const ports = { office: await freePort(), shop: await freePort() }
   const alerts = await prometheus(ports)
-  const old = await releasedBuild('abd2df5e')
+  const old = await releasedBuild('c1dcbf44')
   const office = await start(createServer, { id: 'office', port: ports.office, data: scratchDir() })
   const line = await Line.to(office.url)
   const atShop = { id: 'shop', port: ports.shop, data: join(disk, 'data'), leader: line.url }
@@ -94,7 +94,7 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
     say(`CHECK ${(await run(['status', '--check', '--url', office.url])).stdout}`)
   }
 
-  say('== The shop opens with 0.8.0, and is upgraded')
+  say('== The shop opens with 0.9.0, and is upgraded')
   let shop = await start(old.createServer, atShop)
   const closeTills = trade(Object.values(ports))
   await inStep(shop, office)
@@ -115,7 +115,7 @@ test("an operator's day loses nothing", { timeout: 1_200_000 }, async (context) 
   await look('SkerryLinkFlapping', 'SkerryDiskRefusesWrites').finally(makeRoom)
   await inStep(shop, office)
 
-  say('== The shop goes back to 0.8.0')
+  say('== The shop goes back to 0.9.0')
   await shop.close()
   shop = await start(old.createServer, atShop)
   await inStep(shop, office)

@@ -2,13 +2,12 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type * as account from '../../src/account.ts'
-import type * as betterAuth from '../../src/better-auth.ts'
 import type * as client from '../../src/client.ts'
 import type * as skerry from '../../src/index.ts'
 import type * as postgres from '../../src/postgres.ts'
 
-/** The commits of 0.2.0, 0.5.0, 0.8.0 and 0.9.0. README.md says what each is kept for. */
-const BUILDS = ['af1b43ed', '5e9ff9c4', 'abd2df5e', 'c1dcbf44'] as const
+/** The commits of 0.8.0 and 0.9.0. README.md says what each is kept for. */
+const BUILDS = ['abd2df5e', 'c1dcbf44'] as const
 
 type Commit = (typeof BUILDS)[number]
 
@@ -22,8 +21,10 @@ export default function unpackReleases(): void {
     const archive = fileURLToPath(new URL(`${commit}/builds.tar.gz`, import.meta.url))
     execFileSync('tar', ['xzf', archive, '-C', folder])
   }
-  // The releases import the default export of range-parser 1.
-  cpSync(`${folder}/../range-parser-1`, `${folder}/node_modules/range-parser`, { recursive: true })
+  // 0.8.0 imports the default export of range-parser 1.
+  cpSync(`${folder}/../range-parser-1`, `${folder}/abd2df5e/node_modules/range-parser`, {
+    recursive: true,
+  })
 }
 
 /** Loads the main export of an earlier release. */
@@ -36,17 +37,12 @@ export async function releasedClient(commit: Commit) {
   return (await import(`${folder}/client-${commit}.mjs`)) as typeof client
 }
 
-/** Loads `skerry/account` of 0.8.0. */
+/** Loads `skerry/account` of 0.9.0. */
 export async function releasedAccount() {
-  return (await import(`${folder}/account-abd2df5e.mjs`)) as typeof account
+  return (await import(`${folder}/account-c1dcbf44.mjs`)) as typeof account
 }
 
-/** Loads `skerry/better-auth` of 0.8.0. */
-export async function releasedBetterAuth() {
-  return (await import(`${folder}/better-auth-abd2df5e.mjs`)) as typeof betterAuth
-}
-
-/** Loads `skerry/postgres` of 0.8.0. */
+/** Loads `skerry/postgres` of 0.9.0. */
 export async function releasedPostgres() {
-  return (await import(`${folder}/postgres-abd2df5e.mjs`)) as typeof postgres
+  return (await import(`${folder}/postgres-c1dcbf44.mjs`)) as typeof postgres
 }

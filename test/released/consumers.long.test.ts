@@ -7,9 +7,9 @@ import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 import { releasedBuild } from './builds.ts'
 
 test.for(['abc', 'cba'])(
-  'an unshared consumer on three members of 0.8.0 misses no event in the upgrade order %s',
+  'an unshared consumer on three members of 0.9.0 gets each event once in the upgrade order %s',
   async (order) => {
-    const released = await releasedBuild('abd2df5e')
+    const released = await releasedBuild('c1dcbf44')
     const cluster = { slots: 8, leaseMs: LONG_LEASE_MS }
     const host = await runningNode({ id: 'host', cluster, events: PATIENT_EVENTS })
     const folder = scratchDir()
@@ -31,25 +31,22 @@ test.for(['abc', 'cba'])(
         pollMs: 20,
       })
     }
-    const publish = async (event: number, handlers: readonly string[]) => {
+    const publish = async (event: number) => {
       for (const node of [host, ...nodes.values()])
         await expect.poll(() => node.events.status().peers).toBe(3)
       await host.events.put(generateKey(), event)
-      const expected = handlers.map((id) => `${event}${id}`)
-      await expect.poll(() => handled).toEqual(expect.arrayContaining(expected))
-      return expected
+      await expect.poll(() => handled).toContain(`${event}a`)
     }
     for (const id of 'abc') await start(released.createServer, id)
-    const expected = await publish(0, ['a', 'b', 'c'])
+    await publish(0)
     for (const [step, id] of [...order].entries()) {
       const { port } = new URL(nodes.get(id)!.url)
       await nodes.get(id)!.close()
       await start(createServer, id, Number(port))
       const { events } = nodes.get(id)!
       if (id !== 'a') await expect.poll(() => events.consumers[0]?.waiting?.node).toBe('a')
-      const old = [...order.slice(step + 1)].filter((other) => other !== 'a')
-      expected.push(...(await publish(step + 1, ['a', ...old])))
+      await publish(step + 1)
     }
-    expect(handled.sort()).toEqual(expected.sort())
+    expect(handled).toEqual(['0a', '1a', '2a', '3a'])
   },
 )

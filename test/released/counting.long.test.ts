@@ -49,9 +49,9 @@ test.each([
   expect((await node.state.add('counts/chair', { left: -1 })).data).toMatchObject({ left: 38 })
 })
 
-test('its outbox counts once, also if a client of 0.8.0 delivers a copy', async () => {
+test('its outbox counts once, also if a client of 0.9.0 delivers a copy', async () => {
   const node = await start(await countingDirectory('data'))
-  for (const open of [connect, (await releasedClient('abd2df5e')).connect]) {
+  for (const open of [connect, (await releasedClient('c1dcbf44')).connect]) {
     const directory = await countingDirectory('till')
     const till = open(node.url, { WebSocket, offline: 'till', directory })
     onTestFinished(async () => void (await till.close()))

@@ -157,7 +157,7 @@ test.each([
 
     const { node } = await depotOn(await storedData(), port)
     const copy = async () =>
-      opened((await releasedClient('abd2df5e')).connect, port, {
+      opened((await releasedClient('c1dcbf44')).connect, port, {
         ...options,
         directory: await tabletFolder(kind),
       })

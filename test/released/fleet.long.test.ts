@@ -15,7 +15,7 @@ const TILL = 'fake-token-of-the-till'
 const COMMON = { port: 0, tombstoneTtlMs: CENTURY_MS }
 const BUILDS = {
   'this release': createServer,
-  '0.8.0': (await releasedBuild('abd2df5e')).createServer,
+  '0.9.0': (await releasedBuild('c1dcbf44')).createServer,
 }
 
 const ask = ({ url }: Server, ...args: string[]) =>
@@ -109,8 +109,8 @@ test('a disconnected shop of 0.4.0 keeps its entries, users and conditional perm
 
 describe.each([
   ['this release', 'this release'],
-  ['this release', '0.8.0'],
-  ['0.8.0', 'this release'],
+  ['this release', '0.9.0'],
+  ['0.9.0', 'this release'],
 ] as const)('on the data of 0.4.0, an office of %s with a shop of %s', (officeBuild, shopBuild) => {
   test('finishes a pending recovery, syncs both ways, and protects the evicted sales', async () => {
     const { startOffice, startShop } = await fleet()

@@ -107,7 +107,7 @@ test.each(COMMITS)(
     const node = await shopOn(await countingDirectory('data', storedBy), createServer, { port })
     for (const opened of [
       () => first,
-      async () => open((await releasedClient('abd2df5e')).connect),
+      async () => open((await releasedClient('c1dcbf44')).connect),
     ]) {
       const till = await opened()
       await expect.poll(() => till.sync.state).toMatchObject({ online: true, pending: 0 })
@@ -134,11 +134,11 @@ describe.each(COMMITS)('a PostgreSQL dump of %s', (commit) => {
   const expectedText = (name: string) => expected(name, `${commit}/`)
   const postgres = withPostgres()
 
-  test('opens together with its store, which a server of 0.8.0 can share', async () => {
+  test('opens together with its store, which a server of 0.9.0 can share', async () => {
     const url = await loaded(postgres, commit, 'store')
     const serve = (create: typeof createServer, store: typeof postgresStore) =>
       listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))
-    const { createServer: createOld } = await releasedBuild('abd2df5e')
+    const { createServer: createOld } = await releasedBuild('c1dcbf44')
     const node = await serve(createServer, postgresStore)
     const old = await serve(createOld, (await releasedPostgres()).postgresStore)
     const exported = await expectedText('-postgres.ndjson')

@@ -140,7 +140,7 @@ test('a till of 0.3.0 works offline, and delivers its writes once', async () => 
   })
 
   const node = await storedNode(createServer, { port })
-  for (const next of [() => first, async () => open((await releasedClient('abd2df5e')).connect)]) {
+  for (const next of [() => first, async () => open((await releasedClient('c1dcbf44')).connect)]) {
     const till = await next()
     await delivered(till)
     expect(await till.get('menu/3')).toBeNull()
@@ -184,7 +184,7 @@ test.each(['directory', 'sqlite'])(
     })
 
     const node = await storedNode(createServer, { port })
-    for (const next of [() => first, async () => open(await releasedClient('abd2df5e'))]) {
+    for (const next of [() => first, async () => open(await releasedClient('c1dcbf44'))]) {
       const phone = await next()
       await delivered(phone)
       expect(await openJobs(phone)).toEqual([1, 2, 4, 5])

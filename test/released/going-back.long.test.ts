@@ -7,9 +7,9 @@ import { NOWHERE } from '../client/offline/tablet.ts'
 import { releasedBuild, releasedClient } from './builds.ts'
 import { dataAt, listening } from './stored.ts'
 
-test('a node and a device with unsent writes go back to 0.8.0, and are upgraded again', async () => {
+test('a node and a device with unsent writes go back to 0.9.0, and are upgraded again', async () => {
   const current = { createServer, connect }
-  const old = { ...(await releasedBuild('abd2df5e')), ...(await releasedClient('abd2df5e')) }
+  const old = { ...(await releasedBuild('c1dcbf44')), ...(await releasedClient('c1dcbf44')) }
   const data = scratchDir()
   const options = { offline: 'till', directory: scratchDir(), keep: ['stock/*'], WebSocket }
 

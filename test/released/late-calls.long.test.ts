@@ -4,10 +4,10 @@ import { readDelivery } from '../../src/state/writes/client-write.ts'
 import { releasedBuild } from './builds.ts'
 import { listening } from './stored.ts'
 
-test("a linked node of 0.8.0 keeps the mark of a transaction's patch, and its own count covers a late call", async () => {
+test("a linked node of 0.9.0 keeps the mark of a transaction's patch, and its own count covers a late call", async () => {
   const take = { run: () => [{ op: 'add', path: 'van', data: { valves: -2, pipes: -2 } }] }
   const ours = await listening(createServer({ port: 0, memory: true, actions: { 'take/*': take } }))
-  const released = await releasedBuild('abd2df5e')
+  const released = await releasedBuild('c1dcbf44')
   const old = await listening(released.createServer({ port: 0, memory: true, peers: [ours.url] }))
   async function expectInSync(data: object) {
     await expect.poll(async () => (await ours.state.get('van'))?.data).toEqual(data)

@@ -5,13 +5,13 @@ import { scratchDir } from '../cli/command.ts'
 import { tablet } from '../client/offline/tablet.ts'
 import { tokenOf } from '../features/files/scene.ts'
 import { KEPT, openBilling, sell, sellOn } from '../server/devices/recovery/billing.ts'
-import { LoneNode, said } from '../server/devices/recovery/scene.ts'
-import { refused, resume } from '../server/devices/recovery/seats.ts'
+import { LoneNode } from '../server/devices/recovery/scene.ts'
+import { resume } from '../server/devices/recovery/seats.ts'
 import { releasedBuild, releasedClient } from './builds.ts'
 import { listening } from './stored.ts'
 
-test('a lost call of a client of 0.8.0 is counted, and its readable effects return by --trust', async () => {
-  const released = await releasedClient('abd2df5e')
+test('a call of a client of 0.9.0 that the node has lost returns whole, without --trust', async () => {
+  const released = await releasedClient('c1dcbf44')
   const node = await openBilling()
   await node.state.set('totals/all', { sold: 0 })
   const restore = await node.backup()
@@ -26,20 +26,18 @@ test('a lost call of a client of 0.8.0 is counted, and its readable effects retu
   await released.runAction(old, 'sell/*', sell, { seat: 'a', ticket: 'a' })
   await old.sync.caughtUp()
   await old.close()
-  const bob = tablet({ keep: KEPT, token: tokenOf('bob') })
-  await (await bob.visit(node)).close()
+  const before = await node.state.keys()
 
   await restore()
   await visitOld()
-  await bob.visit(node)
-  const recovered = await node.recover('--trust', 'ada', '--trust', 'bob')
-  expect(recovered).toMatchObject(said(1, /At least 1 lost call/))
+  expect(await node.recover()).toMatchObject({ code: 0 })
   expect(await node.dataAt('seats/a')).toMatchObject({ number: 1 })
-  expect(await resume(node)).toMatchObject(refused(/At least 1 lost call/))
+  expect(await node.state.keys()).toEqual(before)
+  await expect.poll(() => resume(node)).toMatchObject({ code: 0 })
 })
 
-test('an upgrade from 0.8.0, a step back and a second upgrade pause nothing, and raise no doubt', async () => {
-  const released = await releasedBuild('abd2df5e')
+test('an upgrade from 0.9.0, a step back and a second upgrade pause nothing, and raise no doubt', async () => {
+  const released = await releasedBuild('c1dcbf44')
   const options = { actions: { 'sell/*': sell } }
   const node = new LoneNode()
   const ada = tablet({ keep: KEPT })

@@ -11,6 +11,7 @@ import { account, signedIn, statusWith, tokenFileWith } from '../features/users/
 import { runningNode } from '../server/running.ts'
 import { RedisServer, whyNoRedis } from '../support/redis-server.ts'
 import { releasedBuild } from './builds.ts'
+import { listening } from './stored.ts'
 
 // Moves the stores that releases kept on Redis into data directories.
 
@@ -48,19 +49,22 @@ async function moved(url: string, ...flags: string[]): Promise<string> {
   return data
 }
 
-test('a follower resumes at the moved node, and sends what it wrote meanwhile', async () => {
+test('an upgraded follower resumes at the moved node, and sends what it wrote meanwhile', async () => {
   const url = await plainRedis()
   const old = await serverOn(url)
   const { port } = new URL(old.url)
-  const shop = await runningNode({ leader: old.url })
+  const shopOptions = { port: 0, memory: false, data: scratchDir(), leader: old.url }
+  const oldShop = await listening((await releasedBuild('abd2df5e')).createServer(shopOptions))
   await old.state.set('stock/lamp', { left: 10 })
   await old.state.add('stock/lamp', { left: -1 })
-  await expect.poll(() => shop.state.get('stock/lamp')).toMatchObject({ data: { left: 9 } })
+  await expect.poll(() => oldShop.state.get('stock/lamp')).toMatchObject({ data: { left: 9 } })
   const { epoch } = old.store
   await old.close()
-  await shop.state.add('stock/lamp', { left: -2 })
+  await oldShop.state.add('stock/lamp', { left: -2 })
+  await oldShop.close()
 
   const office = await runningNode({ memory: false, data: await moved(url), port: Number(port) })
+  const shop = await runningNode(shopOptions)
   await office.state.add('stock/lamp', { left: -3 })
   for (const { state } of [office, shop])
     await expect.poll(() => state.get('stock/lamp')).toMatchObject({ data: { left: 4 } })

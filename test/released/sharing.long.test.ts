@@ -7,7 +7,7 @@ import { PATIENT_EVENTS } from '../server/running.ts'
 import { releasedBuild } from './builds.ts'
 import { listening } from './stored.ts'
 
-// Runs a shared consumer on members of 0.8.0 beside new ones, as during a rolling upgrade.
+// Runs a shared consumer on members of 0.9.0 beside new ones, as during a rolling upgrade.
 
 const SLOTS = 12
 /** More than one page. */
@@ -38,11 +38,11 @@ async function put({ events }: Server, count: number): Promise<string[]> {
   return batch.map(({ key }) => key)
 }
 
-test.each(['this release', '0.8.0'])(
+test.each(['this release', '0.9.0'])(
   'members of both releases share a consumer, and one takes over from another: %s keeps the registry',
   async (keeping) => {
-    const released = (await releasedBuild('abd2df5e')).createServer
-    const first = await member(keeping === '0.8.0' ? released : createServer, 'first')
+    const released = (await releasedBuild('c1dcbf44')).createServer
+    const first = await member(keeping === '0.9.0' ? released : createServer, 'first')
     const earlier = await member(released, 'earlier', first.url)
     const current = await member(createServer, 'current', first.url)
     const nodes = [first, earlier, current]
@@ -65,7 +65,7 @@ test.each(['this release', '0.8.0'])(
     await expect.poll(() => handled.length).toBeGreaterThanOrEqual(keys.length)
     expect(handlers.size).toBe(nodes.length)
 
-    const leaving = keeping === '0.8.0' ? 2 : 1
+    const leaving = keeping === '0.9.0' ? 2 : 1
     await consumers[leaving]!.close()
     await workers[leaving]!.stop()
     keys.push(...(await put(current, 100)))
@@ -75,12 +75,12 @@ test.each(['this release', '0.8.0'])(
   },
 )
 
-test('members of 0.8.0 list the same dead letters beside one that prunes the settled ones', async () => {
+test('members of 0.9.0 list the same dead letters as a new one after the settled ones are pruned', async () => {
   const books = await receiver()
   books.respond = (response) => response.writeHead(422).end()
   const { url, secretFile } = books.hook
   const consumers = { billing: { url, secretFile, shared: true } }
-  const released = (await releasedBuild('abd2df5e')).createServer
+  const released = (await releasedBuild('c1dcbf44')).createServer
   const first = await member(released, 'first', undefined, consumers)
   const second = await member(released, 'second', first.url, consumers)
   const list = async ({ events }: Server) =>

@@ -7,11 +7,11 @@ import { compiler, read } from '../repo/sources.ts'
 
 const ts = compiler()
 
-// Lists all that 0.8.0 offered and this version lacks, so that nothing goes unnoticed. What its manual shows may go
+// Lists all that 0.9.0 offered and this version lacks, so that nothing goes unnoticed. What its manual shows may go
 // only with an upgrade step in the changelog.
 
 const readNames = (file: string) =>
-  JSON.parse(read(`test/released/abd2df5e/${file}.json`)) as Record<string, string[]>
+  JSON.parse(read(`test/released/c1dcbf44/${file}.json`)) as Record<string, string[]>
 const surface = readNames('surface')
 const removed = readNames('removed')
 

@@ -11,7 +11,7 @@ import { dataAt, listening } from './stored.ts'
 
 const RELEASES = {
   'this version': { createServer, connect },
-  '0.8.0': { ...(await releasedBuild('abd2df5e')), ...(await releasedClient('abd2df5e')) },
+  '0.9.0': { ...(await releasedBuild('c1dcbf44')), ...(await releasedClient('c1dcbf44')) },
 }
 
 const textOf = async (url: string) => (await fetch(url)).text()
@@ -35,8 +35,8 @@ test('data stored by release 0.1.0 is read back byte for byte: entries, events, 
 })
 
 describe.each([
-  ['this version', '0.8.0'],
-  ['0.8.0', 'this version'],
+  ['this version', '0.9.0'],
+  ['0.9.0', 'this version'],
 ] as const)('a node of %s', (own, other) => {
   const start = (release: keyof typeof RELEASES, options: ServerOptions = {}) =>
     listening(RELEASES[release].createServer({ memory: true, port: 0, ...options }))

@@ -71,7 +71,7 @@ test(
   },
 )
 
-test('thin links stay in sync with 0.8.0, as its follower and as its leader', async () => {
+test('thin links stay in sync with 0.9.0, as its follower and as its leader', async () => {
   const start = async (create: typeof createServer, options: ServerOptions) => {
     const node = await create({ port: 0, memory: true, ...options })
     onTestFinished(() => node.close())
@@ -79,7 +79,7 @@ test('thin links stay in sync with 0.8.0, as its follower and as its leader', as
     return node
   }
   const top = await start(createServer, THIN)
-  const old = await start((await releasedBuild('abd2df5e')).createServer, { leader: top.url })
+  const old = await start((await releasedBuild('c1dcbf44')).createServer, { leader: top.url })
   const low = await start(createServer, { ...THIN, leader: old.url })
   await fill(old, 'notes', 1)
   for (const node of [top, low]) await becomes(() => countAt(node, 'notes/*'), 1)

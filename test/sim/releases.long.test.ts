@@ -20,7 +20,7 @@ test('released nodes in any place of any topology', LONG, async () => {
   expect(await failures(played(anyFleet(await releasedCode())), STORY_RUNS)).toEqual([])
 })
 
-test('the checkers see a node of 0.8.0 that drops changes', LONG, async () => {
+test('the checkers see a node of 0.9.0 that drops changes', LONG, async () => {
   const build = await releasedCode()
   const links: Build['links'] = (options) => {
     const store = override(options.store, {

@@ -24,7 +24,7 @@ export function everyKindOfLink(released: Build): Scene {
   return {
     name: 'every-kind-of-link',
     summary:
-      'an office with a compressed, a plain and a metered shop, and three such shops of 0.8.0',
+      'an office with a compressed, a plain and a metered shop, and three such shops of 0.9.0',
     plan: (random) => {
       const plan = randomPlan(random, 'star')
       return {
@@ -52,7 +52,7 @@ function kindOf(link: LinkStatus | undefined): string {
   return link.metered ? 'metered' : link.compressed ? 'compressed' : 'plain'
 }
 
-/** The scene `thin`, in which at least one node runs the code of 0.8.0, and at least one does not. */
+/** The scene `thin`, in which at least one node runs the code of 0.9.0, and at least one does not. */
 export function anyFleet(released: Build): Scene {
   return {
     ...thin,
@@ -70,9 +70,9 @@ export function anyFleet(released: Build): Scene {
   }
 }
 
-/** The classes of 0.8.0, from its bundle. */
+/** The classes of 0.9.0, from its bundle. */
 export async function releasedCode(): Promise<Code & Build> {
-  const file = new URL('../../node_modules/skerry-released/classes-abd2df5e.mjs', import.meta.url)
+  const file = new URL('../../node_modules/skerry-released/classes-c1dcbf44.mjs', import.meta.url)
   const classes = (await import(file.href)) as { LocalStore: typeof LocalStore } & Omit<
     Code,
     'open'

@@ -20,7 +20,7 @@ test(
   },
 )
 
-test('so it is if shops of 0.8.0 are upgraded on the way', { timeout: 900_000 }, async () => {
+test('so it is if shops of 0.9.0 are upgraded on the way', { timeout: 900_000 }, async () => {
   const plan = { shops: 6, takesStock: true, release: await releasedCode() }
   expect(await failures(seasonScenario('upgrades', plan), STORY_RUNS)).toEqual([])
 })

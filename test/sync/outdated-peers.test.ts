@@ -3,84 +3,29 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { diagnoseSync } from '../../src/sync/findings.ts'
 import { IN_MEMORY_LISTED_MS, MAX_REFUSED_PEERS } from '../../src/sync/fleet/refused-peers.ts'
 import { FEATURES, type Hello } from '../../src/sync/protocol/messages.ts'
-import { scratchDir } from '../cli/command.ts'
-import { run } from '../cli/in-process.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { alone } from './alone.ts'
 import { HandPeer, hello } from './hand.ts'
 
-async function releasedNode(commit: '5e9ff9c4' | 'abd2df5e', options: ServerOptions) {
-  const node = await (await releasedBuild(commit)).createServer({ port: 0, ...options })
+async function releasedNode(options: ServerOptions) {
+  const node = await (await releasedBuild('c1dcbf44')).createServer({ port: 0, ...options })
   onTestFinished(() => node.close())
   await node.listen()
   return node
 }
 
-const onDisk = (id: string) => ({ id, memory: false, data: scratchDir() })
 const listPaths = async (node: Server) =>
   (await node.state.list('sales/*')).map(({ path }) => path).sort()
-const listFindings = (node: Server) =>
-  node.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'outdated')
-const CAUSE = /SKERRY_PEER_OUTDATED node 'old' runs Skerry 0\.6\.0 or older.* upgrade 'old'/
-
-describe('a node of 0.5.0', () => {
-  test('is refused as a follower, shows the cause, and loses nothing by its upgrade', async () => {
-    const leader = await runningNode({ id: 'new' })
-    await leader.state.set('sales/new', {})
-    const options = { ...onDisk('old'), leader: leader.url }
-    const old = await releasedNode('5e9ff9c4', options)
-    await old.state.set('sales/old', {})
-    await expect.poll(() => old.status().sync.waiting[0]?.lastError).toMatch(CAUSE)
-    expect(listFindings(leader)).toMatchObject([{ node: 'old', urgency: 'now' }])
-    expect(listFindings(leader)[0]!.advice).toMatch(/away.*users who were removed.*withheld/)
-    expect(leader.status().sync.peers).toEqual([])
-    expect(await listPaths(leader)).toEqual(['sales/new'])
-    expect(await listPaths(old)).toEqual(['sales/old'])
-
-    await old.close()
-    for (const node of [await runningNode(options), leader])
-      await expect.poll(() => listPaths(node)).toEqual(['sales/new', 'sales/old'])
-    expect(listFindings(leader)).toEqual([])
-  })
-
-  test('is refused as a leader, and loses nothing by its upgrade', async () => {
-    const options = onDisk('old')
-    const old = await releasedNode('5e9ff9c4', options)
-    await old.state.set('sales/old', {})
-    const follower = await runningNode({ id: 'new', leader: old.url })
-    await follower.state.set('sales/new', {})
-    await expect
-      .poll(() => follower.status().sync.waiting[0]?.lastErrorCode)
-      .toBe('SKERRY_PEER_OUTDATED')
-    expect(listFindings(follower)).toMatchObject([{ node: 'old', urgency: 'now' }])
-    expect(follower.status().sync.peers).toEqual([])
-    expect(await listPaths(follower)).toEqual(['sales/new'])
-    expect(await listPaths(old)).toEqual(['sales/old'])
-
-    const port = Number(new URL(old.url).port)
-    await old.close()
-    for (const node of [await runningNode({ ...options, port }), follower])
-      await expect.poll(() => listPaths(node)).toEqual(['sales/new', 'sales/old'])
-    expect(listFindings(follower)).toEqual([])
-  })
-
-  test('is named as too old by skerry status, which still prints its JSON', async () => {
-    const { url } = await releasedNode('5e9ff9c4', { id: 'old', memory: true })
-    expect((await run(['status', '--url', url])).stderr).toMatch(/^SKERRY_NODE_TOO_OLD/)
-    const { stdout } = await run(['status', '--json', '--url', url])
-    expect(JSON.parse(stdout)).toMatchObject({ id: 'old' })
-  })
-})
 
 describe.each<[string, ServerOptions]>([
   ['default options', {}],
   ['a metered link', { metered: true, first: ['sales/*'] }],
   ['neither compression nor files', { compress: 'never', maxFileBytes: 0 }],
-])('a node of 0.8.0 with %s', (_, options) => {
+])('a node of 0.9.0 with %s', (_, options) => {
   test.each(['leader', 'follower'])('syncs as a %s', async (role) => {
     const startOld = (more: ServerOptions = {}) =>
-      releasedNode('abd2df5e', { memory: true, ...options, ...more })
+      releasedNode({ memory: true, ...options, ...more })
     const leader = await (role === 'leader' ? startOld() : runningNode())
     const follower = await (role === 'leader' ? runningNode : startOld)({ leader: leader.url })
     await leader.state.set('sales/1', {})

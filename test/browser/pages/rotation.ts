@@ -1,10 +1,8 @@
 import * as current from '../../../src/client.ts'
 // @ts-expect-error a script without types
-import * as fifth from 'skerry-released/client-5e9ff9c4.mjs'
-// @ts-expect-error a script without types
-import * as eighth from 'skerry-released/client-abd2df5e.mjs'
+import * as released from 'skerry-released/client-c1dcbf44.mjs'
 
-const BUILDS = { current, '0.5.0': fifth as typeof current, '0.8.0': eighth as typeof current }
+const BUILDS = { current, '0.9.0': released as typeof current }
 
 let client: current.Client
 let token: string

@@ -426,11 +426,11 @@ test('a node without actions stores nothing of a call, which can be retried afte
   expect(await node.state.get('seats/a')).toMatchObject({ data: 1 })
 })
 
-test('a linked node of 0.8.0 gets the effects of a call, and the writes above them', async () => {
+test('a linked node of 0.9.0 gets the effects of a call, and the writes above them', async () => {
   const node = await runningNode({ actions: { 'book/*': book, 'pay/*': pay } })
   await node.state.set('stock/tickets', { left: 10 })
   const old = await (
-    await releasedBuild('abd2df5e')
+    await releasedBuild('c1dcbf44')
   ).createServer({ port: 0, memory: true, leader: node.url })
   onTestFinished(() => old.close())
   await old.listen()
@@ -447,7 +447,7 @@ test('a linked node of 0.8.0 gets the effects of a call, and the writes above th
   await expect.poll(() => shownBy(node.state)).toEqual({ ...expected, left: 14 })
 })
 
-test('a tab of 0.5.0, which knows no actions, delivers a call once, and drops its guess', async () => {
+test('a tab of 0.9.0 delivers a call once, and drops its guess', async () => {
   const { node, ada } = await cinema()
   const client = await ada.start()
   await runAction(client, 'book/*', book, { seat: 'a' })
@@ -459,7 +459,7 @@ test('a tab of 0.5.0, which knows no actions, delivers a call once, and drops it
     token: tokenOf('ada'),
     directory: ada.directory,
   }
-  const old = (await releasedClient('5e9ff9c4')).connect(node.url, options)
+  const old = (await releasedClient('c1dcbf44')).connect(node.url, options)
   await old.sync.caughtUp()
   for (const reader of [node.state, old])
     await expect.poll(() => shownBy(reader)).toEqual({ a: { by: 'ada' }, left: 9 })

@@ -2,18 +2,20 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Action, type Client, runAction } from '../../../src/client.ts'
 import { createServer, type ServerOptions } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { releasedBuild, releasedClient } from '../../released/builds.ts'
+import { listening } from '../../released/stored.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { LastingEngine } from './lasting.ts'
 import { NOWHERE, tablet } from './tablet.ts'
 
 const NODES = {
-  '0.8.0': (await releasedBuild('abd2df5e')).createServer,
+  '0.9.0': (await releasedBuild('c1dcbf44')).createServer,
   'this version': createServer,
 }
-const released = await releasedClient('abd2df5e')
+const released = await releasedClient('c1dcbf44')
 
 const ACCOUNT = 'accounts/ada'
 const keep = ['accounts/*', 'seats/*']
@@ -85,7 +87,7 @@ function refusalsAt({ sync }: Pick<Client, 'sync'>): string[] {
   )
 }
 
-test.each(['this version', '0.8.0'] as const)(
+test.each(['this version', '0.9.0'] as const)(
   'a refusal whose answer is lost is decided again before the later call, at a node of %s',
   async (release) => {
     const { node, device, line, dataAt, client } = await bank(release)
@@ -181,27 +183,56 @@ test('a later call shares a refusal only if it touches an entry that the guess h
   expect(await dataAt('seats/a')).toEqual({ booking: 3, payment: 4 })
 })
 
-test('a client of 0.8.0 gets every answer, and the calls that it has refused together are retried together', async () => {
-  const { node, device, dataAt, client } = await bank()
-  await client.close()
-  const options = { WebSocket, keep, offline: 'app', directory: device.directory }
-  const away = released.connect(NOWHERE, options)
+/** Has a client of an earlier release queue three calls offline, and deliver them. The first is refused. */
+async function deliverCallsBy(library: typeof released, node: { url: string }, directory: string) {
+  const options = { WebSocket, keep, offline: 'app', directory }
+  const first = library.connect(node.url, options)
+  await first.sync.caughtUp()
+  await first.close()
+  const away = library.connect(NOWHERE, options)
   const stamp: Action<number> = {
     run: (_read, n) => [{ op: 'patch', path: 'seats/old', data: { payment: n } }],
   }
-  const { path } = await released.runAction(away, 'move/*', stamp, -60)
-  await released.runAction(away, 'move/*', move, 20)
-  await released.runAction(away, 'move/*', stamp, 1)
+  const { path } = await library.runAction(away, 'move/*', stamp, -60)
+  await library.runAction(away, 'move/*', move, 20)
+  await library.runAction(away, 'move/*', stamp, 1)
   await away.close()
-  const old = released.connect(node.url, options)
-  await old.sync.caughtUp()
-  expect([refusalsAt(old).length, await dataAt(ACCOUNT)]).toEqual([2, { cents: 70 }])
-  await old.close()
+  const back = library.connect(node.url, options)
+  await back.sync.caughtUp()
+  const refusals = refusalsAt(back)
+  await back.close()
+  return { path, refusals }
+}
+
+test('a client of 0.9.0 gets every answer, and this one retries its refused call', async () => {
+  const { node, device, dataAt, client } = await bank()
+  await client.close()
+  const { path, refusals } = await deliverCallsBy(released, node, device.directory)
+  expect([refusals.length, await dataAt(ACCOUNT)]).toEqual([1, { cents: 71 }])
 
   const { sync } = await device.visit(node)
   await sync.retry(path)
   await sync.caughtUp()
   expect([refusalsAt({ sync }), await dataAt(ACCOUNT)]).toEqual([[], { cents: 11 }])
+})
+
+test('the calls that 0.8.0 has refused together are retried together after the upgrade', async () => {
+  const options = { port: 0, data: scratchDir(), actions }
+  const old = await listening((await releasedBuild('abd2df5e')).createServer(options))
+  await old.state.set(ACCOUNT, { cents: 50 })
+  await old.state.set('seats/old', {})
+  const device = tablet({ keep })
+  const library = await releasedClient('abd2df5e')
+  const { path, refusals } = await deliverCallsBy(library, old, device.directory)
+  expect([refusals.length, (await old.state.get(ACCOUNT))?.data]).toEqual([2, { cents: 70 }])
+  await old.close()
+
+  const node = await listening(createServer(options))
+  const { sync } = await device.visit(node)
+  await sync.retry(path)
+  await sync.caughtUp()
+  expect(refusalsAt({ sync })).toEqual([])
+  expect((await node.state.get(ACCOUNT))?.data).toEqual({ cents: 11 })
 })
 
 test('a call whose addition a later count covers is listed as partly overruled', async () => {

@@ -15,12 +15,12 @@ test.each(played.filter(isCorrected))(
 )
 
 test.each(played.filter((each) => !isCorrected(each)))(
-  `a waiting write is in order, reported, or as in 0.5.0: ${TITLE}`,
+  `a waiting write is in order, reported, or as at nodes of 0.9.0: ${TITLE}`,
   async (situation) => {
     const errors = silentErrors(await play(situation))
     if (errors.length === 0) return
-    const { createServer } = await releasedBuild('5e9ff9c4')
-    const released = silentErrors(await play({ ...situation, client: '0.5.0' }, createServer))
+    const { createServer } = await releasedBuild('c1dcbf44')
+    const released = silentErrors(await play(situation, createServer))
     expect(errors.filter((error) => !released.includes(error))).toEqual([])
   },
 )

@@ -85,13 +85,13 @@ export async function play(situation: Situation, create = createServer): Promise
   const pass = (min: number) =>
     [shopEnv, officeEnv, tillEnv].forEach((env) => env.advance(min * 60_000))
   const reported = new Set<string>()
-  const options: ServerOptions = { port: 0, memory: true }
-  const listening: ServerOptions =
-    create === createServer
-      ? { onDeviceConflict: ({ loser }) => void reported.add(loser.path) }
-      : {}
-  const shop = await create({ ...options, ...listening, id: 'shop' }, shopEnv)
-  const office = await create({ ...options, ...listening, id: 'office' }, officeEnv)
+  const options: ServerOptions = {
+    port: 0,
+    memory: true,
+    onDeviceConflict: ({ loser }) => void reported.add(loser.path),
+  }
+  const shop = await create({ ...options, id: 'shop' }, shopEnv)
+  const office = await create({ ...options, id: 'office' }, officeEnv)
   const send = link(reported)
   const till = tillOn(tillEnv, client)
   try {

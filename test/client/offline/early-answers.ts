@@ -6,10 +6,7 @@ import { tokenFileOf } from '../../rules/caller.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { KEPT } from './catalogue.ts'
 
-export const RELEASES = {
-  '0.5.0': await releasedClient('5e9ff9c4'),
-  '0.8.0': await releasedClient('abd2df5e'),
-}
+export const released = await releasedClient('c1dcbf44')
 export const ADA = { token: tokenOf('ada') }
 export const reading = async (grant: object) => ({
   tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths: [KEPT], ...grant }] }),

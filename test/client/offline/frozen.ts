@@ -2,6 +2,9 @@ import type { OpenEngine, Row, TableName } from '../../../src/client/offline/sto
 import { fromText } from '../../../src/client/offline/storage/text.ts'
 import { unzipped } from '../../released/directory.ts'
 
+/** A few minutes after the scenes of 0.5.0 and 0.8.0 were frozen. Their unsent writes expire. */
+export const FROZEN_AT_MS = Date.parse('2027-01-09T15:05Z')
+
 /** The rows of a device's databases, by their names. */
 type Databases = Record<string, Record<TableName, Row[]>>
 

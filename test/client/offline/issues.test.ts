@@ -134,7 +134,7 @@ test('refused offline writes keep their issues through a reload, in a storage th
   await expect.poll(errors).toMatchObject(Array(4).fill(refusal))
   await client.close()
 
-  const released = await releasedClient('abd2df5e')
+  const released = await releasedClient('c1dcbf44')
   const old = released.connect(node.url, {
     WebSocket,
     token,

@@ -10,7 +10,7 @@ import { dataOf, NOWHERE } from './tablet.ts'
 import { loadFrozen } from './frozen.ts'
 import { LastingEngine } from './lasting.ts'
 
-const released = await releasedClient('abd2df5e')
+const released = await releasedClient('c1dcbf44')
 const NOTES = { 1: 'one', 2: 'two', 3: 'three' }
 const ARTICLES = { tea: 'green', lamp: 'tall', rope: 'long' }
 
@@ -72,7 +72,7 @@ function browser(options: current.ClientOptions = {}) {
   return { leftByOldTab, open, visit, offline, rows, blocksWith, engines }
 }
 
-test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stays intact for a tab of 0.8.0', async () => {
+test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stays intact for a tab of 0.9.0', async () => {
   const [node, { leftByOldTab, visit, offline, blocksWith }] = [await shop(), browser()]
   await leftByOldTab('lists')
   expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
@@ -85,7 +85,7 @@ test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stay
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
 })
 
-test('an open tab of 0.8.0 writes and erases beside a new one', async () => {
+test('an open tab of 0.9.0 writes and erases beside a new one', async () => {
   const [node, { open, offline, blocksWith }] = [await shop(), browser()]
   const old = open(released, node.url)
   await old.sync.caughtUp()

@@ -42,10 +42,10 @@ async function locked(directory: string, file = LOG) {
   }
 }
 
-/** Starts a client of 0.5.0 that writes to the storage `till`, and stays. Its timers run ten times as fast. */
+/** Starts a client of 0.9.0 that writes to the storage `till`, and stays. Its timers run ten times as fast. */
 async function releasedWriter(directory: string, cwd: string, prelude = '') {
   const bundle = new URL(
-    '../../../node_modules/skerry-released/client-5e9ff9c4.mjs',
+    '../../../node_modules/skerry-released/client-c1dcbf44.mjs',
     import.meta.url,
   )
   const program = `${prelude}
@@ -102,9 +102,8 @@ test('the lock of a deep directory leaves nothing in the temporary directory, wh
   }
 })
 
-test('in a deep directory, a client of 0.5.0 and a new one exclude each other', async () => {
+test('in a deep directory, a client of 0.9.0 and a new one exclude each other', async () => {
   const directory = realpathSync(folder(DEEP))
-  // The old client can lock the directory only by a short relative path.
   const old = await releasedWriter(directory, directory)
   expect(old.output).toBe('stored')
   await expect(locked(directory)).rejects.toThrow(IN_USE)
@@ -125,7 +124,7 @@ test('on Windows, all spellings of a path have one lock', async () => {
   await locked(second)
 })
 
-test('on Windows, a client of 0.5.0 and a new one exclude each other', async () => {
+test('on Windows, a client of 0.9.0 and a new one exclude each other', async () => {
   const [directory, pipes] = [folder('Till'), scratchDir()]
   const link = linkTo(directory)
   pipesAsOnWindows(pipes)

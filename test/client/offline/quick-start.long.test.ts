@@ -8,7 +8,7 @@ import { article, ARTICLES, browserOn, KEPT, stockedNode } from './catalogue.ts'
 import { Quota } from './quota.ts'
 import { sqlDatabase } from './sql-database.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
-import { RELEASES, ADA, reading, isEarly, untilGreeted } from './early-answers.ts'
+import { released, ADA, reading, isEarly, untilGreeted } from './early-answers.ts'
 import { LastingEngine } from './lasting.ts'
 
 const byCode = (code: string) => ({ where: { code } })
@@ -126,26 +126,23 @@ test('a sale on a full device waits for the load, and then displaces only the st
   expect(await browser.open().list(KEPT)).toHaveLength(ARTICLES)
 })
 
-test.each(['0.5.0', '0.8.0'] as const)(
-  'a tab of %s lists, sells and erases beside one that loads',
-  async (release) => {
-    const [node, browser] = [await stockedNode(), browserOn()]
-    await browser.stockUp(node.url, 'code')
-    const { tab, resume } = await browser.loading()
-    expect(await browser.open(NOWHERE, RELEASES[release]).list(KEPT)).toHaveLength(ARTICLES)
-    const old = browser.open(node.url, RELEASES[release])
-    await old.patch('articles/3', { code: 'moved' })
-    await old.sync.caughtUp()
-    const found = Promise.all([tab.list(KEPT), tab.list(KEPT, byCode('moved'))])
-    await turnEnd()
-    resume()
-    expect((await found).map(({ length }) => length)).toEqual([ARTICLES, 1])
-    await browser.stockUp(node.url, 'code')
-    expect(idsOf(await browser.open().list(KEPT, byCode('moved')))).toEqual(['3'])
-    await old.erase()
-    expect(await browser.rows()).toEqual([])
-  },
-)
+test('a tab of 0.9.0 lists, sells and erases beside one that loads', async () => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  await browser.stockUp(node.url, 'code')
+  const { tab, resume } = await browser.loading()
+  expect(await browser.open(NOWHERE, released).list(KEPT)).toHaveLength(ARTICLES)
+  const old = browser.open(node.url, released)
+  await old.patch('articles/3', { code: 'moved' })
+  await old.sync.caughtUp()
+  const found = Promise.all([tab.list(KEPT), tab.list(KEPT, byCode('moved'))])
+  await turnEnd()
+  resume()
+  expect((await found).map(({ length }) => length)).toEqual([ARTICLES, 1])
+  await browser.stockUp(node.url, 'code')
+  expect(idsOf(await browser.open().list(KEPT, byCode('moved')))).toEqual(['3'])
+  await old.erase()
+  expect(await browser.rows()).toEqual([])
+})
 
 test('a tab that has missed a save counts a later acknowledged addition on top of it', async () => {
   const [node, browser] = [await stockedNode(), browserOn()]
@@ -242,57 +239,53 @@ test('an answer during the load equals the one after it', async () => {
   const scene = fc.record({
     ...{ saved: writes, acknowledged: writes, pending: writes },
     event: fc.constantFrom('', '', '', '', 'narrowed', 'older tab before', 'older tab meanwhile'),
-    release: fc.constantFrom('0.5.0', '0.8.0'),
     reads: fc.array(fc.oneof(path, query, query, query), { minLength: 25, maxLength: 25 }),
   })
-  const property = fc.property(
-    scene,
-    async ({ saved, acknowledged, pending, event, release, reads }) => {
-      const browser = browserOn(undefined, { ...ADA, offline: first.offline })
-      await first.copyTo(browser.engine)
-      const write = async (tab: current.Client, some: typeof saved) => {
-        for (const { op, path, data } of some)
-          await (op === 'delete' ? tab.delete(path) : tab[op](path, data as never))
-      }
-      /** Leaves the writes as a tab does that is killed after a node's answer. The next tab saves them. */
-      const acknowledge = async (some: typeof saved) => {
-        const tab = browser.open()
-        await write(tab, some)
-        await tab.close()
-        await browser.acknowledgeAll()
-      }
-      const saveByOlderTab = async () => {
-        const old = browser.open(NOWHERE, RELEASES[release])
-        await old.get('articles/1')
-        await old.close()
-      }
-      await acknowledge(saved)
-      await acknowledge([...acknowledged, { op: 'set', path: 'sales/1', data: {} }])
-      if (event === 'older tab before') await saveByOlderTab()
-      const { tab, resume } = await browser.loading(event === 'narrowed' ? narrow.url : NOWHERE)
-      if (event === 'narrowed') await untilGreeted(tab)
-      else if (event !== 'older tab before') await write(tab, pending)
-      if (event === 'older tab meanwhile') await saveByOlderTab()
-      const ask = (read: (typeof reads)[number]) =>
-        (typeof read === 'string'
-          ? tab.list(read)
-          : tab.list(KEPT, { ...read, after: entries[read.after ?? -1] } as never)
-        ).then(
-          (found) => ({ entries: [...found], complete: found.complete }),
-          (error: current.ClientError) => error.code,
-        )
-      const during = reads.map(ask)
-      const early = (await Promise.all(during.map(isEarly))).filter(Boolean).length
-      if (event === '')
-        Object.assign(counts, { early: counts.early + early, all: counts.all + reads.length })
-      resume()
-      await tab.count(KEPT).catch(String)
-      const after = await Promise.all(reads.map(ask))
-      const answers = await Promise.all(during)
+  const property = fc.property(scene, async ({ saved, acknowledged, pending, event, reads }) => {
+    const browser = browserOn(undefined, { ...ADA, offline: first.offline })
+    await first.copyTo(browser.engine)
+    const write = async (tab: current.Client, some: typeof saved) => {
+      for (const { op, path, data } of some)
+        await (op === 'delete' ? tab.delete(path) : tab[op](path, data as never))
+    }
+    /** Leaves the writes as a tab does that is killed after a node's answer. The next tab saves them. */
+    const acknowledge = async (some: typeof saved) => {
+      const tab = browser.open()
+      await write(tab, some)
       await tab.close()
-      expect(answers).toEqual(after)
-    },
-  )
+      await browser.acknowledgeAll()
+    }
+    const saveByOlderTab = async () => {
+      const old = browser.open(NOWHERE, released)
+      await old.get('articles/1')
+      await old.close()
+    }
+    await acknowledge(saved)
+    await acknowledge([...acknowledged, { op: 'set', path: 'sales/1', data: {} }])
+    if (event === 'older tab before') await saveByOlderTab()
+    const { tab, resume } = await browser.loading(event === 'narrowed' ? narrow.url : NOWHERE)
+    if (event === 'narrowed') await untilGreeted(tab)
+    else if (event !== 'older tab before') await write(tab, pending)
+    if (event === 'older tab meanwhile') await saveByOlderTab()
+    const ask = (read: (typeof reads)[number]) =>
+      (typeof read === 'string'
+        ? tab.list(read)
+        : tab.list(KEPT, { ...read, after: entries[read.after ?? -1] } as never)
+      ).then(
+        (found) => ({ entries: [...found], complete: found.complete }),
+        (error: current.ClientError) => error.code,
+      )
+    const during = reads.map(ask)
+    const early = (await Promise.all(during.map(isEarly))).filter(Boolean).length
+    if (event === '')
+      Object.assign(counts, { early: counts.early + early, all: counts.all + reads.length })
+    resume()
+    await tab.count(KEPT).catch(String)
+    const after = await Promise.all(reads.map(ask))
+    const answers = await Promise.all(during)
+    await tab.close()
+    expect(answers).toEqual(after)
+  })
   await fc.assert(property, { numRuns: 15 })
   expect(counts.early).toBeGreaterThan(counts.all / 3)
 })

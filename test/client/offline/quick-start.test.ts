@@ -3,7 +3,7 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, browserOn, KEPT, stockedNode } from './catalogue.ts'
-import { RELEASES, ADA, isEarly, reading, untilGreeted } from './early-answers.ts'
+import { released, ADA, isEarly, reading, untilGreeted } from './early-answers.ts'
 import { loadFrozen } from './frozen.ts'
 
 test('under a row-level permission, a loading tab answers early, and drops revoked entries when it syncs', async () => {
@@ -61,10 +61,10 @@ test('a load that ends after a change of user shows nothing of the last one', as
   await expect.poll(() => seen).toEqual(['mine'])
 })
 
-test.each(['0.5.0', '0.8.0'] as const)('a tab of %s erases the stored indexes', async (release) => {
+test('a tab of 0.9.0 erases the stored indexes', async () => {
   const [node, browser] = [await stockedNode(), browserOn()]
   await browser.stockUp(node.url, 'code')
-  const old = browser.open(node.url, RELEASES[release])
+  const old = browser.open(node.url, released)
   await old.sync.caughtUp()
   await old.erase()
   expect(await browser.rows()).toEqual([])

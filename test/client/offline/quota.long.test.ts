@@ -33,13 +33,10 @@ async function chat(quota: QuotaOptions, open = connect) {
 
 const upTo = (length: number) => Array.from({ length }, (_, n) => n)
 
-const COMMITS = { '0.5.0': '5e9ff9c4', '0.8.0': 'abd2df5e' } as const
-
-test.each(['this release', '0.5.0', '0.8.0'] as const)(
+test.each(['this release', '0.9.0'] as const)(
   'a client of %s waits for its quota, and loses nothing',
   async (release) => {
-    const open =
-      release === 'this release' ? connect : (await releasedClient(COMMITS[release])).connect
+    const open = release === 'this release' ? connect : (await releasedClient('c1dcbf44')).connect
     const { node, deviceOf, numbersOf } = await chat({ writesPerMinute: 6000 }, open)
     const ada = deviceOf('ada')
     await ada.sync.caughtUp()
@@ -54,8 +51,7 @@ test.each(['this release', '0.5.0', '0.8.0'] as const)(
     await ada.sync.caughtUp()
     expect([arrivals, await numbersOf('ada')]).toEqual([upTo(150), upTo(150)])
     expect(ada.sync.state).toMatchObject({ pending: 0, refused: [] })
-    // The client of 0.5.0 keeps each error until its next connection.
-    if (open === connect) await expect.poll(() => ada.sync.state.lastError).toBeUndefined()
+    await expect.poll(() => ada.sync.state.lastError).toBeUndefined()
   },
 )
 

@@ -10,6 +10,7 @@ import { runningNode } from '../../server/running.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
 
 const released = await releasedClient('abd2df5e')
+const previous = await releasedClient('c1dcbf44')
 const { createServer } = await releasedBuild('abd2df5e')
 
 const book = { run: () => [{ op: 'set', path: 'notes/booked', data: 1 }] as const }
@@ -40,7 +41,7 @@ function deviceWith(directory: string) {
 }
 
 test.each([
-  ['0.8.0', released],
+  ['0.9.0', previous],
   ['this version', current],
 ])(
   'the unsent writes of 0.8.0 arrive, or stay with a reason, if a client of %s sends them',
@@ -108,7 +109,7 @@ test.each([
   },
 )
 
-test('a client of 0.8.0 leaves a failed call held', async () => {
+test('a client of 0.9.0 leaves a failed call held', async () => {
   const shop = { isOpen: false }
   const node = await runningNode(rulesOf(shop))
   const start = deviceWith(scratchDir())
@@ -117,7 +118,7 @@ test('a client of 0.8.0 leaves a failed call held', async () => {
   await expect(client.set('orders/1', 'lamp')).rejects.toMatchObject({ held: true })
   await client.close()
   shop.isOpen = true
-  const { sync } = start(released, node.url)
+  const { sync } = start(previous, node.url)
   await sync.caughtUp()
   expect([await node.state.get('orders/1'), sync.state.refused]).toMatchObject([
     null,

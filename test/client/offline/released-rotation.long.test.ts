@@ -1,15 +1,19 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { ClientOptions } from '../../../src/client.ts'
+import type { Server } from '../../../src/index.ts'
 import { releasedClient } from '../../released/builds.ts'
+import { startClockAt } from '../../released/clock.ts'
+import { countingDirectory } from '../../released/directory.ts'
+import { FROZEN_AT_MS, loadFrozen } from './frozen.ts'
 import { Quota } from './quota.ts'
 import { as, sharedByTabs, shop, stalling } from './rotation.ts'
 import { lineTo, NOWHERE, tablet } from './tablet.ts'
 
-const RELEASES = ['5e9ff9c4', 'abd2df5e'] as const
-
-async function deviceOf(release: (typeof RELEASES)[number]) {
-  const [{ node, arrived }, { connect }] = [await shop(), await releasedClient(release)]
+/** A device on which a tab of 0.9.0 has learnt who Ada is. */
+async function knownDevice() {
+  const { node, arrived } = await shop()
+  const { connect } = await releasedClient('c1dcbf44')
   const quota = new Quota(Infinity)
   const storage = sharedByTabs(quota)
   const old = (url: string, options: ClientOptions) => {
@@ -23,8 +27,8 @@ async function deviceOf(release: (typeof RELEASES)[number]) {
   return { node, arrived, quota, old, device: tablet({ storage }) }
 }
 
-test.for(RELEASES)('a storage that %s has left half delivered opens whole', async (release) => {
-  const { node, arrived, quota, old, device } = await deviceOf(release)
+test('a storage that 0.9.0 has left half delivered opens whole', async () => {
+  const { node, arrived, quota, old } = await knownDevice()
   await node.state.set('shared/stock', { left: 9 })
   const former = old(NOWHERE, as('ada'))
   await former.set('sales/1', 1)
@@ -46,8 +50,27 @@ test.for(RELEASES)('a storage that %s has left half delivered opens whole', asyn
   line.cut()
   await interrupted.close()
 
-  const client = await device.visit(node, as('ada', 2))
+  await expectRestDelivered(node, quota)
   expect(arrived.toSorted()).toEqual(['sales/1', 'sales/2', 'sales/3'])
+})
+
+// These were frozen after the same steps.
+test.for([
+  ['5e9ff9c4', ['sales/1', 'sales/2', 'sales/3']],
+  ['abd2df5e', ['sales/2', 'sales/3']],
+] as const)('a storage that %s has left half delivered opens whole', async ([commit, unsent]) => {
+  startClockAt(FROZEN_AT_MS)
+  const data = await countingDirectory('half-delivered', commit)
+  const { node, arrived } = await shop([], { memory: false, data })
+  const quota = new Quota(Infinity)
+  await loadFrozen(commit, 'half delivered', quota.storage)
+  await expectRestDelivered(node, quota)
+  expect(arrived.toSorted()).toEqual(unsent)
+})
+
+async function expectRestDelivered(node: Server, quota: Quota): Promise<void> {
+  const client = await tablet({ storage: sharedByTabs(quota) }).visit(node, as('ada', 2))
+  expect(await node.state.keys('sales/*')).toEqual(['sales/1', 'sales/2', 'sales/3'])
   expect((await client.get('shared/stock'))?.data).toEqual({ left: 8 })
   await expect
     .poll(() => client.sync.state)
@@ -61,10 +84,10 @@ test.for(RELEASES)('a storage that %s has left half delivered opens whole', asyn
   expect(await (await reader.files.get('sales/3', photo)).text()).toBe('a photo')
   await client.erase({ unsent: true })
   expect(quota.rows.filter((row) => /hada|sales|refunds/.test(row))).toEqual([])
-})
+}
 
-test('a tab of 0.5.0 that misses a move writes on, until its storage is reused', async () => {
-  const { node, arrived, old, device } = await deviceOf('5e9ff9c4')
+test('a tab of 0.9.0 that misses a move writes on, and loses nothing when another user signs in', async () => {
+  const { node, arrived, old, device } = await knownDevice()
   const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
   onTestFinished(() => muted.mockRestore())
   const tab = old(NOWHERE, as('ada', 2))
@@ -73,7 +96,9 @@ test('a tab of 0.5.0 that misses a move writes on, until its storage is reused',
     await device.visit(node, as('ada', 2))
   }
   const bob = await device.visit(node, as('bob'))
-  await expect(tab.set('sales/3', 1)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
+  await tab.set('sales/3', 1)
   await bob.set('sales/4', 1)
   expect(arrived).toEqual(['sales/1', 'sales/2', 'sales/4'])
+  await device.visit(node, as('ada', 2))
+  expect(arrived.slice(3)).toEqual(['sales/3'])
 })

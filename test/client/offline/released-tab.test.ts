@@ -7,19 +7,14 @@ import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 import { LastingEngine } from './lasting.ts'
 
-test.each(
-  (['5e9ff9c4', 'abd2df5e'] as const).flatMap(
-    (old) =>
-      [
-        [old, 'this version'],
-        ['this version', old],
-      ] as const,
-  ),
-)(
+test.each([
+  ['0.9.0', 'this version'],
+  ['this version', '0.9.0'],
+])(
   'a write that a tab of %s stores offline is shown and delivered by a tab of %s, and erased by it',
   async (...names) => {
     const [writer, sender] = await Promise.all(
-      names.map(async (name) => (name === 'this version' ? current : releasedClient(name))),
+      names.map(async (name) => (name === 'this version' ? current : releasedClient('c1dcbf44'))),
     )
     const engines = new Map<string, LastingEngine>()
     const storage = async (name: string) =>

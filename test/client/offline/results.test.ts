@@ -14,7 +14,7 @@ import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
 import { lineTo, tablet } from './tablet.ts'
 
-const released = await releasedClient('abd2df5e')
+const released = await releasedClient('c1dcbf44')
 
 const issue = defineAction()({
   async run(read, _args: object, { id, calledAt, now }) {
@@ -168,7 +168,7 @@ test('a copy for reports has no results', async () => {
   expect(readFileSync(file).includes('a door code')).toBe(false)
 })
 
-test('a client of 0.8.0 calls an action that has a result', async () => {
+test('a client of 0.9.0 calls an action that has a result', async () => {
   const node = await open()
   const client = released.connect(node.url, { token, WebSocket })
   await released.runAction(client, 'issue/*', { run: () => [] }, {})
@@ -176,7 +176,7 @@ test('a client of 0.8.0 calls an action that has a result', async () => {
   expect(await node.state.keys('invoices/*')).toHaveLength(1)
 })
 
-test('an app of 0.8.0 on the same storage takes no result for a conflict, and dismisses none', async () => {
+test('an app of 0.9.0 on the same storage takes no result for a conflict, and dismisses none', async () => {
   const node = await open()
   // Only a user who may read the call would be shown a conflict at its path.
   const token = tokenOf('bob')

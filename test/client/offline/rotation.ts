@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import type { Server } from '../../../src/index.ts'
+import type { Server, ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { Quota } from './quota.ts'
@@ -14,7 +14,7 @@ export const sue = {
 }
 
 /** Starts a node that knows the tokens of Ada, Bob and Sue. `arrived` lists its sales in the order of their arrival. */
-export async function shop(allowedOrigins: string[] = []) {
+export async function shop(allowedOrigins: string[] = [], options: ServerOptions = {}) {
   const rights = [{ verbs: ['read', 'write'], paths: ['sales/*', 'shared/*'] }]
   const tokens = [
     ...[1, 2, 3].map((serial) => ({ name: 'ada', ...as('ada', serial), rights })),
@@ -29,6 +29,7 @@ export async function shop(allowedOrigins: string[] = []) {
     tokenFile,
     allowedOrigins,
     filters: { 'sales/*': { onChange } },
+    ...options,
   })
   return { node, arrived }
 }

@@ -72,7 +72,7 @@ test("a search's result never passes for the whole glob, and is not saved as a c
   const again = await restarted.list('a/*', { search })
   expect([names(again), again.complete]).toEqual(['tea', false])
   await restarted.close()
-  const old = (await releasedClient('5e9ff9c4')).connect(NOWHERE, {
+  const old = (await releasedClient('c1dcbf44')).connect(NOWHERE, {
     offline: 'app',
     directory,
     WebSocket,

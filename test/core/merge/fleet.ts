@@ -43,12 +43,9 @@ export async function after({ updated }: { updated: bigint }, node: Server): Pro
   await expect.poll(() => node.store.time() > updated, { interval: 2 }).toBe(true)
 }
 
-/** Starts a node of an earlier release. */
-export async function released(
-  name: 'abd2df5e' | 'af1b43ed',
-  options: ServerOptions,
-): Promise<Server> {
-  const release = await releasedBuild(name)
+/** Starts a node of 0.9.0. */
+export async function released(options: ServerOptions = {}): Promise<Server> {
+  const release = await releasedBuild('c1dcbf44')
   const server = await release.createServer({ port: 0, memory: true, ...options })
   onTestFinished(() => server.close())
   await server.listen()

@@ -3,8 +3,8 @@ import { runningNode } from '../../server/running.ts'
 import { cutOff, inStep, LAMP, merge, released, SALE } from './fleet.ts'
 import { PATH } from './shop.ts'
 
-test('additions to null add up through an office of 0.8.0', async () => {
-  const office = await released('abd2df5e', {})
+test('additions to null add up through an office of 0.9.0', async () => {
+  const office = await released()
   const { north, south, cutter } = await cutOff(office, {}, { left: null })
   await north.state.add(PATH, { left: 5 })
   await south.state.add(PATH, { left: 2 })
@@ -13,8 +13,8 @@ test('additions to null add up through an office of 0.8.0', async () => {
   await inStep([office, north, south], { left: 7, price: 1 })
 })
 
-test('an office of 0.8.0 comes to rest with a shop that has forgotten removals', async () => {
-  const office = await released('abd2df5e', {})
+test('an office of 0.9.0 comes to rest with a shop that has forgotten removals', async () => {
+  const office = await released()
   const { north, south, cutter } = await cutOff(office, {}, {})
   const names = (round: number, value: number | null) =>
     Object.fromEntries(Array.from({ length: 400 }, (_, n) => [`${round}.${n}`, value]))
@@ -45,9 +45,9 @@ test('a write of a Go node erases earlier sales that are on their way, but no la
   expect(await go.read(PATH)).toBe('{"left":48}')
 })
 
-test('a shop of 0.8.0 takes a revert and a stocktake', async () => {
+test('a shop of 0.9.0 takes a revert and a stocktake', async () => {
   const office = await runningNode({ merge, history: { '**': 5 } })
-  const shop = await released('abd2df5e', { leader: office.url })
+  const shop = await released({ leader: office.url })
   const { state, store } = office
   await state.set(PATH, LAMP)
   await state.set('stock/rug', LAMP)

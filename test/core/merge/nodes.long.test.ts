@@ -190,9 +190,9 @@ test('a patch by a node without merge erases no sale that it has not seen', asyn
   expect(conflicts).toEqual([])
 })
 
-test('a node of 0.8.0 and a Go node get the merged data, and lose no addition', async () => {
+test('a node of 0.9.0 and a Go node get the merged data, and lose no addition', async () => {
   const office = await runningNode({ keys: merge, merge })
-  const old = await released('abd2df5e', { leader: office.url })
+  const old = await released({ leader: office.url })
   const { GoPeer } = await import('../../features/pivot/go-peer.ts')
   const go = await GoPeer.start({ keys: merge, leader: new URL(office.url).host })
   const { north, south, cutter } = await cutOff(office)

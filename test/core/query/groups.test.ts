@@ -100,19 +100,17 @@ test('groups show nothing that a read filter or a permission hides, also with an
   ])
 })
 
-test('a node of 0.8.0 is reported as too old for several fields, and agrees on one', async () => {
-  const old = await (await releasedBuild('abd2df5e')).createServer({ memory: true, port: 0 })
+test('a node of 0.9.0 groups by several fields, and by one, as this one does', async () => {
+  const old = await (await releasedBuild('c1dcbf44')).createServer({ memory: true, port: 0 })
   onTestFinished(() => old.close())
   await old.listen()
   const { url } = await withSales(old)
-  const message = containing('too old to group by several fields')
-  for (const client of [connected(url), connected(url, { offline: true })])
-    await expect(client.count('sales/*', QUERY)).rejects.toMatchObject({ message })
-  expect(await run(['count', 'sales/*', '--url', url, ...FLAGS])).toMatchObject({ stderr: message })
-
   const current = await withSales(await runningNode())
   const byDay = async (node: Server) =>
     (await fetch(`${node.url}/sales/*?groupBy=day&sum=cents`)).text()
+  expect(await connected(url).count('sales/*', QUERY)).toEqual(
+    await connected(current.url).count('sales/*', QUERY),
+  )
   expect(await byDay(current)).toBe(await byDay(old))
 })
 

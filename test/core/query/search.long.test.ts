@@ -179,14 +179,13 @@ test('text indexes of a node and a device give the hints of a scan, and the exac
 })
 
 test.for([
-  ['0.5.0', 'this release', 'plain inside', 'short exact'],
-  ['0.8.0', 'this release', 'plain hyphen', 'exact short'],
-  ['this release', '0.8.0', 'plain hyphen', 'exact short'],
-  ['this release', 'this release', 'plain hyphen', 'exact short'],
-])('a device of %s gets full pages from a node of %s', async ([ofDevice, ofNode, wifi, part]) => {
+  ['0.9.0', 'this release'],
+  ['this release', '0.9.0'],
+  ['this release', 'this release'],
+])('a device of %s gets full pages from a node of %s', async ([ofDevice, ofNode]) => {
   const options = { memory: true, port: 0, textIndex: { 'a/*': ['name'] } }
-  const { createServer } = await releasedBuild('abd2df5e')
-  const { url, state } = await (ofNode === '0.8.0'
+  const { createServer } = await releasedBuild('c1dcbf44')
+  const { url, state } = await (ofNode === '0.9.0'
     ? listening(createServer(options))
     : runningNode(options))
   const articles = {
@@ -197,11 +196,10 @@ test.for([
     exact: 'Hinge 40-12',
   }
   for (const [id, name] of Object.entries(articles)) await state.set(`a/${id}`, { name })
-  const commit = ofDevice === '0.5.0' ? '5e9ff9c4' : 'abd2df5e'
-  const library = ofDevice === 'this release' ? { connect } : await releasedClient(commit)
+  const library = ofDevice === 'this release' ? { connect } : await releasedClient('c1dcbf44')
   const device = library.connect(url, { offline: true, directory: scratchDir(), WebSocket })
   onTestFinished(async () => void (await device.close()))
-  for (const [text, expected] of Object.entries({ wifi, '40-12': part })) {
+  for (const [text, expected] of Object.entries({ wifi: 'plain hyphen', '40-12': 'exact short' })) {
     const query = { search: { text, fields: ['name'] }, limit: 2 }
     expect(names(await device.list('a/*', query))).toBe(expected)
     const watch = device.watch('a/*', query)

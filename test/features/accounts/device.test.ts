@@ -188,7 +188,7 @@ test('a sign-out asks a guest, who keeps their client when the session has ended
   expect(device.client()).toBe(client)
   expect(device.account.state.user?.isGuest).toBe(true)
 
-  // Release 0.8.0 has not saved who is a guest.
+  // Release 0.9.0 has not saved who is a guest.
   for (const [key, text] of device.saved) device.saved.set(key, text.replace(',"isGuest":true', ''))
   device.line.cut()
   await device.reload()
@@ -211,12 +211,12 @@ test("impersonation leaves the user's data on the administrator's device", async
   expect(device.hasDiary('of Bob')).toBe(true)
 })
 
-test.each(['this version', '0.8.0'])(
+test.each(['this version', '0.9.0'])(
   "a guest's device with %s keeps its unsent writes when the guest signs up",
   async (version) => {
     const app = await startApp({ plugins: [anonymous({ onLinkAccount() {} })] }, SERVER)
-    const released = { ...(await releasedAccount()), ...(await releasedClient('abd2df5e')) }
-    const device = await deviceAt(app, version === '0.8.0' ? released : undefined)
+    const released = { ...(await releasedAccount()), ...(await releasedClient('c1dcbf44')) }
+    const device = await deviceAt(app, version === '0.9.0' ? released : undefined)
     await device.account.signOut(refusal())
     await device.ada.must('sign-in/anonymous', {})
     await device.account.refresh()

@@ -71,12 +71,12 @@ test('both commands can be repeated, and fail for an unknown user', async () => 
     expect(await account(app, action, 'nobody')).toMatchObject(failure('ACCOUNT_NOT_FOUND'))
 })
 
-test.each(['this version', '0.8.0'])(
+test.each(['this version', '0.9.0'])(
   'a device of %s keeps its data, and its unsent writes arrive after resume',
   async (version) => {
     const app = await started()
-    const released = { ...(await releasedAccount()), ...(await releasedClient('abd2df5e')) }
-    const device = await deviceAt(app, version === '0.8.0' ? released : undefined)
+    const released = { ...(await releasedAccount()), ...(await releasedClient('c1dcbf44')) }
+    const device = await deviceAt(app, version === '0.9.0' ? released : undefined)
     device.line.cut()
     await untilOnline(device.client(), false)
     await device.client().set(device.path, 'unsent words')

@@ -17,9 +17,6 @@ const PAIRS = (['set', 'patch', 'add'] as const).flatMap((edit) =>
   (['set', 'patch'] as const).map((mistake) => [edit, mistake] as const),
 )
 
-const released = async (commit: '5e9ff9c4' | 'abd2df5e') =>
-  (await releasedBuild(commit)).createServer
-
 function shows({ state }: Server, cents: number, path = TEA) {
   return expect.poll(async () => (await state.get(path))?.data).toEqual({ cents })
 }
@@ -27,7 +24,6 @@ function shows({ state }: Server, cents: number, path = TEA) {
 async function fleet({
   hasRegion = false,
   metered = false,
-  create = undefined as typeof createServer | undefined,
   createRegion = undefined as typeof createServer | undefined,
 } = {}) {
   const office = await Office.open({ history: { 'prices/*': 10 } })
@@ -37,7 +33,7 @@ async function fleet({
     onTestFinished,
   )
   const options = { keys, metered, leader: line.url, data: scratchDir() }
-  let shop = await office.shop('shop', options, create)
+  let shop = await office.shop('shop', options)
   for (const path of [TEA, RICE]) await WRITES.set(office.server, 300, path)
   await shows(shop, 300, RICE)
   await office.saysSoon(ALL_IS_WELL)
@@ -147,23 +143,14 @@ test('a revert warns of a silent metered link behind a region', async () => {
   release()
 })
 
-test('a restarted shop proves that nothing is missing, unless 0.5.0 has run it since the mistake', async () => {
-  const scene = await fleet({ hasRegion: true, createRegion: await released('abd2df5e') })
+test('a restarted shop proves that nothing is missing, also behind a region of 0.9.0', async () => {
+  const { createServer } = await releasedBuild('c1dcbf44')
+  const scene = await fleet({ hasRegion: true, createRegion: createServer })
   await scene.mistake('patch')
   await scene.restart()
   for (const run of ['first', 'second']) expect(await scene.revert(), run).toEqual([0])
-  await scene.restart(await released('5e9ff9c4'))
+  await scene.restart(createServer)
   await scene.mistake('patch')
   await scene.restart()
-  expect(await scene.revert()).toEqual([1, `${RICE} region`, `${TEA} region`])
-})
-
-test('a shop of 0.5.0 behind a region of 0.8.0 fails a revert only by a restart', async () => {
-  const create = await released('5e9ff9c4')
-  const scene = await fleet({ hasRegion: true, create, createRegion: await released('abd2df5e') })
-  await scene.mistake('patch')
   expect(await scene.revert()).toEqual([0])
-  await scene.mistake('patch')
-  await scene.restart(create)
-  expect(await scene.revert()).toEqual([1, `${RICE} region`, `${TEA} region`])
 })

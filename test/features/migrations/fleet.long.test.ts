@@ -69,8 +69,8 @@ test('the files of a renamed list reach the leader from a shop without the migra
   expect(await (await connected(office.url).files.get('stops/1', file)).text()).toBe('signed')
 })
 
-test('a node of 0.8.0 keeps the value that a patch has kept, and has the same checksums of arrays', async () => {
-  const { createServer } = await releasedBuild('abd2df5e')
+test('a node of 0.9.0 keeps the value that a patch has kept, and has the same checksums of arrays', async () => {
+  const { createServer } = await releasedBuild('c1dcbf44')
   const old = await listening(createServer({ memory: true, port: 0, migrations }))
   const node = await started({ memory: true, leader: old.url, migrations })
   await old.state.set('stops/1', { status: 'failed', address: ['Quay'] })

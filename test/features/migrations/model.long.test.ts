@@ -10,14 +10,14 @@ import { NOWHERE } from '../../client/offline/tablet.ts'
 import { releasedBuild, releasedClient } from '../../released/builds.ts'
 import { Model, PATHS, seeds, stepsOf, type Stop } from './model.ts'
 
-// The model on real nodes, links and offline clients. The old app runs release 0.4.0, and so does one shop at first.
+// The model on real nodes, links and offline clients. The old app runs release 0.9.0, and so does one shop at first.
 
 test.each(seeds(2))(
   'a fleet keeps all edits through a migration, a restore and retirement, seed %i',
   async (seed) => {
     const [oldBuild, oldClient] = [
-      await releasedBuild('abd2df5e'),
-      await releasedClient('abd2df5e'),
+      await releasedBuild('c1dcbf44'),
+      await releasedClient('c1dcbf44'),
     ]
     const random = new Random(seed)
     const model = new Model(random, 1)

@@ -194,12 +194,12 @@ test('a client refuses invalid steps, and steps without offline mode', async () 
 test.each([
   ['this release', ['stops/*']],
   ['this release', []],
-  ['0.8.0', []],
+  ['0.9.0', []],
 ])(
   'a stale shop’s backfill brings only its new entries to %s, with leaderWins %j',
   async (release, leaderWins) => {
     const create =
-      release === '0.8.0' ? (await releasedBuild('abd2df5e')).createServer : createServer
+      release === '0.9.0' ? (await releasedBuild('c1dcbf44')).createServer : createServer
     const office = await create({ memory: true, port: 0, leaderWins })
     onTestFinished(() => office.close())
     await office.listen()

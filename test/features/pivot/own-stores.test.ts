@@ -111,14 +111,14 @@ test.each(['leader', 'node'] as const)(
 )
 
 test.each([
-  ['0.8.0', 'users/*', 'users/ada'],
-  ['0.8.0', 'owner', 'owner'],
+  ['0.9.0', 'users/*', 'users/ada'],
+  ['0.9.0', 'owner', 'owner'],
   ['this release', 'owner', 'owner'],
 ])(
   'a follower of %s keeps its version under %s while that of its leader is not JSON',
   async (release, pattern, path) => {
     const build =
-      release === '0.8.0' ? await releasedBuild('abd2df5e') : { createServer, openStore }
+      release === '0.9.0' ? await releasedBuild('c1dcbf44') : { createServer, openStore }
     const [store, copy] = [await openUnguardedStore(), await build.openStore()]
     for (const each of [store, copy]) onTestFinished(() => each.close())
     const leader = await runningNode({ keys: [{ path: pattern, store }], logger: { ...silent } })

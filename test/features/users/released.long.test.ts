@@ -16,14 +16,14 @@ import {
 } from './fleet.ts'
 
 async function releasedNode(options: ServerOptions) {
-  const { createServer } = await releasedBuild('abd2df5e')
+  const { createServer } = await releasedBuild('c1dcbf44')
   const node = await createServer({ port: 0, memory: true, ...options })
   onTestFinished(() => node.close())
   await node.listen()
   return node
 }
 
-test('a follower of 0.8.0 gets over 1,000 team roles, user ids and removals', async () => {
+test('a follower of 0.9.0 gets over 1,000 team roles, user ids and removals', async () => {
   const ada = await account('ada', '**', 'editor:red')
   const eve = await account('eve', '**')
   const tokens = [linkToken('old', 'north/old')]
@@ -47,7 +47,7 @@ test('a follower of 0.8.0 gets over 1,000 team roles, user ids and removals', as
   expect(await statusWith(old, token, 'teams/red/*')).toBe(403)
 })
 
-test('a leader of 0.8.0 hands down row-level permissions, and the changes of our commands', async () => {
+test('a leader of 0.9.0 hands down row-level permissions, and the changes of our commands', async () => {
   const where = { 'staff:keys': { has: '{sub}' } }
   const { path } = await tokenFileWith({
     roles: { cashier: [{ verbs: ['read'], paths: ['sales/*'], where }] },
@@ -64,18 +64,4 @@ test('a leader of 0.8.0 hands down row-level permissions, and the changes of our
   await expect.poll(() => shop.status().people!.count).toBe(1)
   expect(await admitted(shop, ['ada', 'eve'])).toEqual(['ada'])
   expect(await statusWith(shop, await signedIn(shop, 'ada'), 'sales/*')).toBe(200)
-})
-
-test('a follower of 0.8.0 gets its users without the verb history, which it would refuse', async () => {
-  const { office } = await officeWith({
-    roles: {
-      cashier: [{ verbs: ['read', 'history'], paths: ['sales/*'] }, { verbs: ['history'] }],
-    },
-    people: [await account('ada', '**')],
-    tokens: [linkToken('old', 'north/old')],
-  })
-  const old = await releasedNode((await followerOf(office, 'old')).options)
-  await expect.poll(() => old.status().people!.count).toBe(1)
-  await expect.poll(() => office.status().people!.followers).toMatchObject([{ outdated: false }])
-  expect(await statusWith(old, await signedIn(old, 'ada'))).toBe(200)
 })

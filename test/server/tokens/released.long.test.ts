@@ -9,9 +9,9 @@ const token = 'shop1-0123456789abcdef'
 const keys = ['sales/*', 'wages/*']
 
 test.each(['leads', 'follows'])(
-  'release 0.8.0 %s by a token, for what that covers',
+  'release 0.9.0 %s by a token, for what that covers',
   async (role) => {
-    const released = await releasedBuild('abd2df5e')
+    const released = await releasedBuild('c1dcbf44')
     const [leading, following] =
       role === 'leads' ? [released, { createServer }] : [{ createServer }, released]
     const dir = scratchDir()

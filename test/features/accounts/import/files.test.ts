@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { type FileFlags, readUsers } from '../../../../src/cli/admin/account-import/users.ts'
-import { releasedBetterAuth, releasedBuild } from '../../../released/builds.ts'
 import { runningNode } from '../../../server/running.ts'
 import { account, failure } from '../commands.ts'
 import { startApp, tokenFileWith, Visitor } from '../scene.ts'
@@ -102,10 +101,7 @@ test("Firebase's JSON needs the project's parameters, and a repetition corrects 
   expect((await ada.signIn('user1password')).id).toBe('kYi4')
 })
 
-test('a node without accounts, and one of 0.8.0, each say why they import nothing', async () => {
+test('a node without accounts says why it imports nothing', async () => {
   const plain = await runningNode({ tokenFile: tokenFileWith() })
   expect(await importUsers(plain, [userNamed('ada')])).toMatchObject(failure('has no accounts'))
-  const build = { ...(await releasedBuild('abd2df5e')), ...(await releasedBetterAuth()) }
-  const old = await startApp({}, {}, build)
-  expect(await importUsers(old, [userNamed('ada')])).toMatchObject(failure('too old to import'))
 })

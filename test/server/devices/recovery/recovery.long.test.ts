@@ -38,10 +38,10 @@ test('after a restart, the only further request goes out before the time is answ
   expect(events).toEqual(['"op":"recover","path":"position"'])
 })
 
-test('a sale of a client of 0.5.0 arrives at once, and its addition after the recovery', async () => {
+test('a sale of a client of 0.9.0 arrives at once, and its addition after the recovery', async () => {
   const { node, device } = await emptied({}, { n: 10 })
   await device.visit(node)
-  const { connect } = await releasedClient('5e9ff9c4')
+  const { connect } = await releasedClient('c1dcbf44')
   const till = connect(node.url, { offline: 'till', directory: scratchDir(), WebSocket })
   onTestFinished(async () => void (await till.close()))
   await till.sync.caughtUp()

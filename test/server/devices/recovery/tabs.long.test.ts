@@ -1,21 +1,20 @@
 import { expect, test } from 'vitest'
-import { ARTICLES, article, browserOn, KEPT } from '../../../client/offline/catalogue.ts'
+import { ARTICLES, browserOn, KEPT } from '../../../client/offline/catalogue.ts'
+import { FROZEN_AT_MS, loadFrozen } from '../../../client/offline/frozen.ts'
 import { releasedClient } from '../../../released/builds.ts'
+import { startClockAt } from '../../../released/clock.ts'
+import { countingDirectory } from '../../../released/directory.ts'
 import { LoneNode } from './scene.ts'
 
-test('two open tabs give back a catalogue that a tab of 0.5.0 has loaded', async () => {
-  const [node, browser] = [await LoneNode.open(), browserOn()]
-  const released = await releasedClient('5e9ff9c4')
-  const visitOfOldTab = async () => {
-    const tab = browser.open(node.url, released)
-    await tab.sync.caughtUp()
-    await tab.close()
-  }
-  await Promise.all(
-    Array.from({ length: ARTICLES }, (_, n) => node.state.set(`articles/${n}`, article(n))),
-  )
-  await visitOfOldTab()
-  await node.start()
+test('two open tabs give back a catalogue that 0.5.0 has stored, beside a tab of 0.9.0', async () => {
+  startClockAt(FROZEN_AT_MS)
+  const node = new LoneNode()
+  await node.start(await countingDirectory('catalogue', '5e9ff9c4'))
+  const browser = browserOn(undefined, { offline: 'app' })
+  await loadFrozen('5e9ff9c4', 'catalogue', async () => browser.engine)
+  const offline = browser.open()
+  expect(await offline.list(KEPT)).toHaveLength(ARTICLES)
+  await offline.close()
   const tabs = [browser.open(node.url), browser.open(node.url)]
   const watches = tabs.map((tab) => tab.watch(KEPT))
   const bothShow = (shown: number, setAside: number) =>
@@ -27,7 +26,9 @@ test('two open tabs give back a catalogue that a tab of 0.5.0 has loaded', async
 
   await node.startEmpty({ port: Number(new URL(node.url).port) })
   await bothShow(0, ARTICLES)
-  await visitOfOldTab()
+  const old = browser.open(node.url, await releasedClient('c1dcbf44'))
+  await old.sync.caughtUp()
+  await old.close()
   expect((await node.recover()).stdout).toContain(`${ARTICLES} added.`)
   await bothShow(ARTICLES, 0)
   expect(await node.status()).toContain('All is well')

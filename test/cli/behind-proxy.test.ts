@@ -4,9 +4,8 @@ import { createServer, request, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { NODE_HEADER } from '../../src/core/headers.ts'
-import { HINTS_HEADER, SOURCE_HEADER } from '../../src/core/query/words.ts'
 import { releasedBuild } from '../released/builds.ts'
+import { listening } from '../released/stored.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
@@ -39,44 +38,14 @@ async function served(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-async function releasedNode(commit: '5e9ff9c4' | 'abd2df5e') {
-  const node = await (await releasedBuild(commit)).createServer({ port: 0, memory: true })
-  onTestFinished(() => node.close())
-  await node.listen()
-  return node
+async function releasedNode() {
+  const { createServer } = await releasedBuild('c1dcbf44')
+  return listening(createServer({ port: 0, memory: true }))
 }
-
-// Each row imitates the answer of a node that lacks what the command needs.
-test.each([
-  [LIST, SOURCE_HEADER, '[]', []],
-  [SEARCH, HINTS_HEADER, '{"count":1}', []],
-  [DELETE, SOURCE_HEADER, '{"count":1}', []],
-  [MERGE, SOURCE_HEADER, '{"entries":0,"changed":0}', ['/_skerry/import?skipDeleted=true']],
-  [REPLACE, SOURCE_HEADER, '[{"changed":[],"removed":[],"counts":[]}]', ['/_skerry/compare']],
-])('skerry %s refuses a node that is too old, and writes nothing', async (...row) => {
-  const [command, header, answer, harmless] = row
-  const posted: unknown[] = []
-  const url = await served(({ method, url }, response) => {
-    if (method !== 'GET') posted.push(url)
-    response.writeHead(200, { [NODE_HEADER]: 'old', [header]: '[]' }).end(answer)
-  })
-  const { stdout, stderr } = await runAt(url, command)
-  expect(stderr).toMatch(/^SKERRY_NODE_TOO_OLD/m)
-  expect([stdout, posted]).toEqual(['', harmless])
-})
-
-test('a node of 0.5.0 refuses a condition on a set instead of misreading it, and its data can be exported', async () => {
-  const node = await releasedNode('5e9ff9c4')
-  await node.state.set('articles/tea', { tags: { green: true } })
-  for (const command of [LIST, DELETE])
-    expect(await runAt(node.url, command), command).toMatchObject({ code: 1, stdout: '' })
-  const exported = await run(['export', join(scratchDir(), 'all.ndjson'), '--url', node.url])
-  expect(exported.stderr).toBe('1 entry exported\n')
-})
 
 test.each([
   ['this release', () => runningNode()],
-  ['0.8.0', () => releasedNode('abd2df5e')],
+  ['0.9.0', releasedNode],
 ])('the commands work at a node of %s, behind a proxy for their routes alone', async (_, start) => {
   const node = await start()
   await node.state.set('articles/tea', { tags: { green: true } })
