@@ -7,7 +7,7 @@ import { Rules, type StateVerb } from '../../src/state/rules/rules.ts'
 import { Schema } from '../../src/state/rules/schema.ts'
 import type { State } from '../../src/state/state.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { findFault, code, outcomeOf, pathsOf, scene, type SceneOptions } from './scene.ts'
+import { findFault, code, outcomeOf, scene, type SceneOptions } from './scene.ts'
 
 test.each<unknown>([
   null,
@@ -23,16 +23,39 @@ test.each<unknown>([
   )
 })
 
-test.each([1, -1])('filters apply the most specific pattern, in any order (%d)', async (order) => {
+test.each([1, -1])('write filters apply narrowest first, in any order (%d)', async (order) => {
   const patterns = ['a/b/c', 'a/b/*', 'a/*/c', 'a/**', '**']
-  const rules = patterns.map((pattern) => [pattern, { write: () => pattern }] as const)
+  const rules = patterns.map(
+    (pattern) => [pattern, { write: (_: string, seen: string[]) => [...seen, pattern] }] as const,
+  )
   const { values } = await scene({
     filters: Object.fromEntries(order > 0 ? rules : rules.reverse()),
   })
   const written = ['a/b/c', 'a/b/x', 'a/x/c', 'a/x', 'x'].map(
-    async (path) => (await values.set(path, '')).data,
+    async (path) => (await values.set(path, [])).data,
   )
-  expect(await Promise.all(written)).toEqual(patterns)
+  expect(await Promise.all(written)).toEqual([
+    patterns,
+    ['a/b/*', 'a/**', '**'],
+    ['a/*/c', 'a/**', '**'],
+    ['a/**', '**'],
+    ['**'],
+  ])
+})
+
+test('readList filters apply narrowest first, and a wide one gets its entries in one list', async () => {
+  const { values } = await scene({
+    filters: {
+      '*/*': { readList: (_, all) => all.map((one) => ({ ...one, data: [one.data, all.length] })) },
+      'a/*': { readList: (_, all) => all.filter(({ data }) => data !== 2) },
+    },
+  })
+  for (const [path, data] of Object.entries({ 'a/1': 1, 'a/2': 2, 'b/1': 3 }))
+    await values.set(path, data)
+  expect((await values.list('*/*')).map(({ data }) => data)).toEqual([
+    [3, 2],
+    [1, 2],
+  ])
 })
 
 test('filters keep the digits of numbers that they pass on, in lists too', async () => {
@@ -89,9 +112,9 @@ test.each([2, 9000])(
 
 test('the most specific pattern applies, whatever unrelated patterns stand between', async () => {
   const patterns = ['a/*/*', 'b', 'c/d/e', 'a/x/*']
-  const filters = Object.fromEntries(patterns.map((pattern) => [pattern, { write: () => pattern }]))
+  const filters = Object.fromEntries(patterns.map((one) => [one, { schema: { const: one } }]))
   const { values } = await scene({ filters })
-  expect((await values.set('a/x/1', '')).data).toBe('a/x/*')
+  expect((await values.set('a/x/1', 'a/x/*')).data).toBe('a/x/*')
   const counts = Object.fromEntries(patterns.map((pattern, at) => [pattern, at]))
   expect(new HistoryRetention(counts, {}).versions('a/x/1')).toBe(3)
 })
@@ -190,16 +213,19 @@ test.each<[SceneOptions, ...string[]]>([
   }
 })
 
-test('open exempts its paths from broader functions, but not from a schema or a hook', async () => {
-  const refuse = () => expect.unreachable()
+test('open exempts its paths from no part of a wider filter', async () => {
   const afterWrite = vi.fn()
-  const broad = { write: refuse, read: refuse, readList: refuse, delete: refuse }
-  const { values } = await scene({
-    filters: { 'a/*': { ...broad, afterWrite, schema: { type: 'number' } }, 'a/1': { open: true } },
-  })
+  const wide = {
+    read: () => undefined,
+    delete: () => false,
+    afterWrite,
+    schema: { type: 'number' },
+  }
+  const { values } = await scene({ filters: { 'a/*': wide, 'a/1': { open: true } } })
   await values.set('a/1', 1)
   expect(await outcomeOf(() => values.set('a/1', 'text'))).toBe('SCHEMA_VIOLATED')
-  expect([pathsOf(await values.list('a/*')), await values.delete('a/1')]).toEqual([['a/1'], 1])
+  expect(await values.get('a/1')).toBeNull()
+  expect(await outcomeOf(() => values.delete('a/1'))).toBe('FILTER_REFUSED')
   expect(afterWrite).toHaveBeenCalledExactlyOnceWith('a/1')
 })
 

@@ -3,7 +3,7 @@ export const presenceErrors = {
   PRESENCE_FILTERED: {
     status: 403,
     message: (pattern: string) =>
-      `'${pattern}' has a filter or schema, which can't check presence; use a path without one`,
+      `'${pattern}' has a filter or schema, which can't check presence; use a path without one, or a filter with presenceOnly below a wider one`,
   },
   PRESENCE_FULL: {
     status: 503,

@@ -2,6 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Filter, Filters } from '../../state/rules/filters.ts'
 import type { HistoryCounts } from '../../state/rules/history-retention.ts'
+import { OPENS_READ } from '../../state/rules/rule.ts'
 import { withoutBrackets } from './addresses.ts'
 import { evictionAges } from './evict.ts'
 import { type KeyOptions, nativeKeys, pulledKeys, type ResolvedKey, resolveKeys } from './keys.ts'
@@ -124,8 +125,8 @@ function keysOf(options: Completed<OptionTable>): readonly KeyOptions[] {
 
 function filtersOf({ filters, open, openRead }: AllOptions): Filters {
   const all: Record<string, Filter> = { ...filters }
-  for (const path of openRead) all[path] = { read: (_path, entry) => entry, ...filters[path] }
-  for (const path of open) all[path] = { open: true, ...filters[path] }
+  for (const path of openRead) all[path] = Object.assign({ [OPENS_READ]: true }, all[path])
+  for (const path of open) all[path] = { open: true, ...all[path] }
   return Object.freeze(all)
 }
 

@@ -43,10 +43,7 @@ export interface WriteFilterContext<T = unknown> extends WriteContext {
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
-  /**
-   * True allows reads, writes and deletes on a node that denies them by default (option `static`). It also exempts the
-   * paths from the `read`, `readList`, `write` and `delete` functions of broader patterns.
-   */
+  /** True allows reads, writes and deletes on a node that denies them by default (option `static`). */
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, nothing to store `data`, or false to refuse. */
   readonly write?: (path: string, data: T, context: WriteFilterContext<T>) => unknown
@@ -70,7 +67,7 @@ export interface Filter<T = any> {
    * written. The output of a Standard Schema is stored, and a field that it drops is refused.
    */
   readonly schema?: StandardSchema | Readonly<Record<string, unknown>>
-  /** True refuses to store entries here. The permission to write then serves only to be seen in a room. */
+  /** True makes this a room that stores no entries, and that wider filters don't close. */
   readonly presenceOnly?: boolean
   /** Limits the number and age of entries; the excess is deleted. */
   readonly limit?: Limit
@@ -86,7 +83,10 @@ export interface Filter<T = any> {
   readonly onUnsubscribe?: (path: string) => unknown
 }
 
-/** Filters by path or glob, `**` for everything. */
+/**
+ * Filters by path or glob, `**` for everything. All matching `read`, `readList`, `write` and `delete` functions apply,
+ * the narrowest first. Of any other part, only the most specific one applies.
+ */
 export type Filters = Readonly<Record<string, Filter>>
 
 /** Converts a stored entry to the form that applications see, with parsed data instead of JSON text. */

@@ -50,7 +50,7 @@ export class ReadFilter {
 
   /** True if a `readList` filter decides on this entry. */
   isListed({ path }: Entry): boolean {
-    return this.comparesEntries && this.#readList.of(path)?.filter.readList !== undefined
+    return this.comparesEntries && this.#readList.of(path) !== undefined
   }
 
   /** Applies the `read` filter, and calls `visitor` unless the entry is hidden. */
@@ -82,16 +82,24 @@ export class ReadFilter {
   }
 
   /**
-   * Applies the user-defined `read` filter to an entry. Returns undefined if the filter hides the entry.
+   * Applies the user-defined `read` filters to an entry. Returns undefined if one of them hides it.
    * @throws SKERRY_FILTER_REFUSED
    */
   show(entry: Entry): Entry | undefined {
     if (this.isForeign(entry)) return undefined
-    const rule = this.#read.of(entry.path)
-    const { read } = rule?.filter ?? {}
-    if (read === undefined) return entry
-    const shown = this.#hooks.call('read', entry.path, () => read(entry.path, valueOf(entry)))
-    return shown === undefined || shown === null ? undefined : this.#shown('read', entry, shown)
+    let shown = entry
+    for (const rule of this.#read.matching(entry.path)) {
+      // A narrower filter may have removed the very field by which this one hides the entry.
+      if (shown !== entry && !this.#callRead(rule, entry)) return undefined
+      const answer = this.#callRead(rule, shown)
+      if (answer === undefined || answer === null) return undefined
+      shown = this.#shown('read', shown, answer)
+    }
+    return shown
+  }
+
+  #callRead({ filter }: Rule, entry: Entry) {
+    return this.#hooks.call('read', entry.path, () => filter.read!(entry.path, valueOf(entry)))
   }
 
   /**
@@ -106,29 +114,27 @@ export class ReadFilter {
       yield
     }
     if (!this.comparesEntries) return read
-    const groups = new Map<Rule, Entry[]>()
+    const groups = new Map<Rule, string[]>()
     const kept = new Map<string, Entry>()
     for (const entry of read) {
-      yield
-      const rule = this.#readList.of(entry.path)
-      if (rule?.filter.readList === undefined) {
-        kept.set(entry.path, entry)
-        continue
-      }
-      const group = groups.get(rule)
-      if (group === undefined) groups.set(rule, [entry])
-      else group.push(entry)
+      yield void kept.set(entry.path, entry)
+      for (const rule of this.#readList.matching(entry.path))
+        if (!groups.get(rule)?.push(entry.path)) groups.set(rule, [entry.path])
     }
-    for (const [rule, group] of groups) yield* this.#list(rule, group, kept)
+    for (const rule of this.#readList.all) {
+      const group = groups.get(rule)?.flatMap((path) => kept.get(path) ?? [])
+      if (group?.length) yield* this.#list(rule, group, kept)
+    }
     return read.map(({ path }) => kept.get(path)).filter((entry) => entry !== undefined)
   }
 
-  /** Runs a rule's `readList` filter on the entries in `group`, and adds the entries that pass to `kept`. */
+  /** Runs a rule's `readList` filter on the entries in `group`, and leaves in `kept` only those of them that pass. */
   *#list({ filter }: Rule, group: readonly Entry[], kept: Map<string, Entry>): Job {
     const values: StateEntry[] = []
     const byPath = new Map<string, Entry>()
     for (const entry of group) {
       values.push(this.#hooks.call('readList', this.#pattern, () => valueOf(entry)))
+      kept.delete(entry.path)
       yield void byPath.set(entry.path, entry)
     }
     const shown = this.#hooks.call('readList', this.#pattern, () => {

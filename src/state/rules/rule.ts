@@ -16,11 +16,11 @@ export interface Rule {
   readonly filter: Filter
 }
 
-/** The name of a filter property, such as `write`. If several matching filters set it, the most specific wins. */
+/** The name of a filter property, such as `write`. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** The filter functions that `open: true` overrides in filters with broader patterns. */
-const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
+/** Marks a filter that opens its paths for reading on a static node, as the option `openRead` does. */
+export const OPENS_READ = Symbol('opensRead')
 
 /**
  * Validates the filters, and sorts them so that the most specific path pattern comes first.
@@ -38,7 +38,7 @@ export function rulesOf(filters: Filters): Rule[] {
   return rules.sort((a, b) => bySpecificity(a.pattern, b.pattern))
 }
 
-/** Finds the most specific filter for a path, among the filters with a given property such as `write`. */
+/** Finds the filters for a path, among those with a given property such as `write`. */
 export class RuleMatcher {
   readonly #byPath = new Map<string, Rule>()
   readonly #globs: Rule[] = []
@@ -49,15 +49,23 @@ export class RuleMatcher {
   constructor(kind: Kind, rules: readonly Rule[]) {
     for (const rule of rules) {
       const { pattern, filter } = rule
-      if (filter[kind] === undefined && !(filter.open && OPENED.includes(kind))) continue
+      if (filter[kind] === undefined) continue
       if (isGlob(pattern)) this.#globs.push(rule)
       else this.#byPath.set(pattern, rule)
     }
     this.all = [...this.#byPath.values(), ...this.#globs]
   }
 
+  /** Returns the most specific filter that matches a path. */
   of(path: string): Rule | undefined {
     return this.#byPath.get(path) ?? this.#globs.find(({ pattern }) => matches(pattern, path))
+  }
+
+  /** Lists all filters that match a path, the most specific first. */
+  matching(path: string): Rule[] {
+    const rules = this.#globs.filter(({ pattern }) => matches(pattern, path))
+    const exact = this.#byPath.get(path)
+    return exact ? [exact, ...rules] : rules
   }
 }
 

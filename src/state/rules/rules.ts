@@ -13,7 +13,7 @@ import { type HookFailure, Hooks } from '../hooks.ts'
 import { assertLedHere } from './read-only.ts'
 import { ReadFilter } from './read-filter.ts'
 import type { Limit, RetentionRule } from './limit.ts'
-import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
+import { type Kind, OPENS_READ, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
 import type { OutputOptions } from './output.ts'
 import { omitNodeFields, type ParentTask } from './task-entry.ts'
@@ -74,7 +74,10 @@ export interface RulesOptions {
   readonly mergedUnchecked?: ((merge: UncheckedMerge) => void) | undefined
 }
 
-/** The user's schemas, limits and hooks, by path or glob. For each kind of rule, the most specific pattern wins. */
+/**
+ * The user's schemas, limits and hooks, by path or glob. All matching `read`, `readList`, `write` and `delete` parts
+ * apply, the narrowest first, so that adding a filter removes no rule. Of any other part, the most specific applies.
+ */
 export class Rules {
   readonly actions: ActionTable
   readonly tasks: TaskRules
@@ -215,7 +218,7 @@ export class Rules {
   }
 
   filtersWrites(path: string): boolean {
-    return this.#of('write').of(path)?.filter.write !== undefined
+    return this.#of('write').of(path) !== undefined
   }
 
   /** True if the path has a write filter or a schema, is a scheduled task, or takes no entries. */
@@ -233,7 +236,7 @@ export class Rules {
   }
 
   /**
-   * Runs only the user's write filter. Returns the JSON text that it makes of `data`.
+   * Runs only the user's write filters. Returns the JSON text that they make of `data`.
    * @throws SKERRY_FILTER_REFUSED
    */
   filter(
@@ -249,10 +252,8 @@ export class Rules {
         path,
         'this path is a presence room, which stores no entries',
       )
-    const rule = this.#of('write').of(path)
-    if (rule?.filter.write === undefined) return data
-    const { write } = rule.filter
-    const value: unknown = JSON.parse(data)
+    const rules = this.#of('write').matching(path)
+    if (rules.length === 0) return data
     let parsed: StateEntry | undefined
     const context = {
       principal: principalName(by),
@@ -262,8 +263,13 @@ export class Rules {
       },
     }
     if (recovery) Object.assign(context, { recovery })
-    const answer = this.#hooks.call('write', path, () => write(path, value, context))
-    return this.#hooks.call('write', path, () => printLike(data, chooseData(value, answer)))
+    let text = data
+    for (const { filter } of rules) {
+      const value: unknown = JSON.parse(text)
+      const answer = this.#hooks.call('write', path, () => filter.write!(path, value, context))
+      text = this.#hooks.call('write', path, () => printLike(text, chooseData(value, answer)))
+    }
+    return text
   }
 
   /** Returns the schema that writes to a path must fit, for display; undefined if there is none. */
@@ -278,17 +284,17 @@ export class Rules {
   }
 
   /**
-   * Runs the `delete` filter of the path, if there is one.
+   * Runs the `delete` filters of the path.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_TASK_FORBIDDEN
    */
   delete(path: string, by: Writer | undefined): void {
     this.tasks.assertMayChange(path, by)
-    const rule = this.#of('delete').of(path)
-    if (rule === undefined) return
-    const answer = this.#hooks.call('delete', path, () =>
-      rule.filter.delete?.(path, { principal: principalName(by) }),
-    )
-    this.#hooks.call('delete', path, () => assertAllowed(answer))
+    for (const { filter } of this.#of('delete').matching(path)) {
+      const answer = this.#hooks.call('delete', path, () =>
+        filter.delete!(path, { principal: principalName(by) }),
+      )
+      this.#hooks.call('delete', path, () => assertAllowed(answer))
+    }
   }
 
   /**
@@ -298,12 +304,8 @@ export class Rules {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
     const isScoped = query?.options.anyOf !== undefined
     if (!isScoped && read.all.length + readList.all.length === 0) return undefined
-    const touches = (rules: RuleMatcher, kind: 'read' | 'readList'): boolean =>
-      rules.all.some(
-        (rule) => rule.filter[kind] !== undefined && intersect(rule.pattern, pattern) !== undefined,
-      )
-    const comparesEntries = touches(readList, 'readList')
-    if (!isScoped && !comparesEntries && !touches(read, 'read')) return undefined
+    const comparesEntries = this.mayApply(['readList'], pattern)
+    if (!isScoped && !comparesEntries && !this.mayApply(['read'], pattern)) return undefined
     return new ReadFilter(
       pattern,
       { read, readList, comparesEntries, query },
@@ -338,20 +340,21 @@ export class Rules {
 
   /** True if a read of this path or glob may call a `read`, `readList` or `beforeRead` hook. */
   hooksReads(pattern: string): boolean {
-    const overlaps = (rule: Rule) => intersect(rule.pattern, pattern) !== undefined
-    return this.reader(pattern) !== undefined || this.#of('beforeRead').all.some(overlaps)
+    return this.mayApply(['read', 'readList', 'beforeRead'], pattern)
   }
 
   /** True if one of these parts of a filter may apply to this path, or to any path of this glob. */
   mayApply(kinds: readonly Kind[], pattern: string): boolean {
-    return kinds.some((kind) => {
-      for (const { pattern: other, filter } of this.#of(kind).all) {
-        if (filter[kind] !== undefined && intersect(other, pattern) !== undefined) return true
-        // This filter has `open`, which overrides all broader ones.
-        if (covers(other, pattern)) break
-      }
-      return false
-    })
+    return kinds.some((kind) => this.#of(kind).all.some((rule) => overlaps(rule, pattern)))
+  }
+
+  /** Like {@link Rules.mayApply}, for the paths of a presence room. `presenceOnly` exempts it from wider filters. */
+  mayApplyToRoom(kinds: readonly Kind[], pattern: string): boolean {
+    const room = this.#of('presenceOnly').all.find((rule) => covers(rule.pattern, pattern))
+    if (!room?.filter.presenceOnly) return this.mayApply(kinds, pattern)
+    return this.#rules
+      .slice(0, this.#rules.indexOf(room) + 1)
+      .some((rule) => overlaps(rule, pattern) && kinds.some((kind) => rule.filter[kind]))
   }
 
   afterWrite(path: string): void {
@@ -404,7 +407,11 @@ function describeLimit({ countOf, ...limit }: Limit): FilterDescription['limit']
   return countOf === undefined ? limit : { ...limit, countOf: true }
 }
 
+function overlaps(rule: Rule, pattern: string): boolean {
+  return intersect(rule.pattern, pattern) !== undefined
+}
+
 function opens({ filter }: Rule, verb: StateVerb): boolean {
-  if (filter.open === true) return true
+  if (filter.open === true || (verb === 'read' && OPENS_READ in filter)) return true
   return OPENING[verb].some((kind) => filter[kind] !== undefined)
 }

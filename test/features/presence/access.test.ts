@@ -77,21 +77,22 @@ test('a static node has rooms only at open paths, and no node has them at reserv
   ])
 })
 
-test('`open` exempts a room from the same broader filters as its entries', async () => {
+test('`presenceOnly` exempts a room from wider filters, and `open` does not', async () => {
   const pass = () => undefined
   const { url } = await runningNode({
     static: true,
-    openRead: ['**'],
-    open: ['lobby/*', 'part/ada', 'narrower/*', 'hooked/*', 'typed/*'],
+    open: ['**', 'opened/*'],
     filters: {
-      '**': { readList: () => [], write: pass },
+      '**': { readList: () => [], write: pass, beforeRead: pass, schema: { type: 'object' } },
+      '*/ada': { presenceOnly: true },
+      'lobby/*': { presenceOnly: true },
+      'narrower/*': { presenceOnly: true },
       'narrower/ada': { read: pass },
-      'hooked/**': { beforeRead: pass },
-      'typed/**': { schema: { type: 'object' } },
+      'typed/*': { presenceOnly: true, schema: { type: 'object' } },
     },
   })
   const client = connected(url)
-  const closed = ['part', 'narrower', 'hooked'].map((path) => presence(client, path, 1))
+  const closed = ['part', 'narrower', 'opened'].map((path) => presence(client, path, 1))
   const unseen = presence(client, 'typed', 1)
   presence(client, 'lobby', 1)
   await members(presence(client, 'lobby')).toEqual([['', 1]])

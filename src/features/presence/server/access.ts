@@ -14,7 +14,7 @@ export function assertMaySee(principal: Principal, path: string, rules: Rules): 
   const glob = `${path}/*`
   assertMay(principal, 'read', glob)
   rules.assertOpen(glob, 'read')
-  if (rules.mayApply(['read', 'readList', 'beforeRead'], glob))
+  if (rules.mayApplyToRoom(['read', 'readList', 'beforeRead'], glob))
     throw skerryError('PRESENCE_FILTERED', glob)
 }
 
@@ -25,5 +25,5 @@ export function assertMayAppear(principal: Principal, path: string, rules: Rules
   const own = `${path}/${isSegment ? name : '*'}`
   assertMay(principal, 'write', own)
   rules.assertOpen(own, 'write')
-  if (rules.mayApply(['write', 'schema'], own)) throw skerryError('PRESENCE_FILTERED', own)
+  if (rules.mayApplyToRoom(['write', 'schema'], own)) throw skerryError('PRESENCE_FILTERED', own)
 }
