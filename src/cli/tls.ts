@@ -1,9 +1,8 @@
 import { type Command, Option } from 'commander'
 import { readFileSync } from 'node:fs'
-import { createSecureContext } from 'node:tls'
+import { createSecureContext, getCACertificates } from 'node:tls'
 import { skerryError } from '../core/errors.ts'
 import { decodeText } from '../runtime/decoding.ts'
-import { trustedByNode } from '../runtime/certificates.ts'
 
 export interface TlsFlags {
   readonly tlsCert?: string
@@ -46,7 +45,8 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
   const key = tlsKey && pem('--tls-key', tlsKey, (text) => ({ cert, key: text }))
   return {
     ...(cert !== undefined && key !== undefined && { cert, key }),
-    ...(ca !== undefined && { ca: [...trustedByNode(), ca] }),
+    // The option `ca` replaces the CAs that Node trusts.
+    ...(ca !== undefined && { ca: [...getCACertificates(), ca] }),
   }
 }
 

@@ -1,11 +1,10 @@
 import { once } from 'node:events'
 import { rm, writeFile } from 'node:fs/promises'
 import { Agent, request } from 'node:https'
-import { rootCertificates, type TLSSocket } from 'node:tls'
+import { getCACertificates, setDefaultCACertificates, type TLSSocket } from 'node:tls'
 import { generate } from 'selfsigned'
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { trustedByNode } from '../../src/runtime/certificates.ts'
 import { Certificates } from '../../src/server/access/tls.ts'
 import { silent } from '../../src/server/log.ts'
 import { ManualEnv } from '../state/manual-env.ts'
@@ -197,17 +196,15 @@ test('plain HTTP on the port of HTTPS harms nothing', async () => {
 
 test('a node with an authority of its own still trusts the usual ones, and reports a certificate that becomes invalid', async () => {
   const [env, tls, extra] = [new ManualEnv(), await files(first), await files(second)]
-  vi.stubEnv('NODE_EXTRA_CA_CERTS', extra.cert)
-  onTestFinished(() => void vi.unstubAllEnvs())
+  const usual = getCACertificates()
+  setDefaultCACertificates([...usual, second.cert])
+  onTestFinished(() => setDefaultCACertificates(usual))
   const certificates = await Certificates.open({ ...tls, ca: tls.cert }, env, silent)
   certificates.close()
   const askNodeWith = async (shown: Certificate) =>
     ask((await runningNode({ tls: await files(shown) })).url, certificates.clientOptions)
   for (const trusted of [first, second]) expect((await askNodeWith(trusted)).status).toBe(200)
   await expect(askNodeWith(third)).rejects.toThrow(/certificate/)
-  expect(trustedByNode()).toEqual([...rootCertificates, second.cert])
-  vi.stubEnv('NODE_EXTRA_CA_CERTS', `${extra.cert}.missing`)
-  expect(trustedByNode()).toEqual(rootCertificates)
   expect(certificates.serverOptions).toMatchObject({ requestCert: false })
 
   const node = await runningNode({ tls: { ...tls, ca: extra.cert } }, env)

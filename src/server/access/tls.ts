@@ -1,10 +1,14 @@
 import { readFile } from 'node:fs/promises'
 import type { Server } from 'node:https'
-import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
+import {
+  type ConnectionOptions,
+  createSecureContext,
+  getCACertificates,
+  type SecureContextOptions,
+} from 'node:tls'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import { decodeText } from '../../runtime/decoding.ts'
-import { trustedByNode } from '../../runtime/certificates.ts'
 import type { Logger } from '../log.ts'
 import { WatchedFiles } from './watch.ts'
 
@@ -88,7 +92,7 @@ export class Certificates extends WatchedFiles {
  */
 function clientOptionsOf(own: SecureContextOptions): ConnectionOptions {
   // Peers may also have publicly trusted certificates.
-  const ca = own.ca === undefined ? undefined : [...trustedByNode(), own.ca as string]
+  const ca = own.ca === undefined ? undefined : [...getCACertificates(), own.ca as string]
   return { ...own, secureContext: createSecureContext({ ...own, ca }) }
 }
 
