@@ -1,6 +1,6 @@
 // The web proxy of a company, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` name it. Like Node itself, Skerry uses it
 // only on request, and then for the whole process.
-import type { Agent } from 'node:http'
+import { Agent } from 'node:http'
 import { BlockList, isIP } from 'node:net'
 import { getProxyForUrl } from 'proxy-from-env'
 import { skerryError } from '../core/errors.ts'
@@ -111,7 +111,7 @@ async function createAgent(proxy: string, isTunnel: boolean): Promise<Agent> {
     throw refused('write a % in its user name or password as %25')
   }
   const options = { keepAlive: true, timeout: TUNNEL_TIMEOUT_MS }
-  return isTunnel
-    ? new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, options)
-    : new (await import('http-proxy-agent')).HttpProxyAgent(proxy, options)
+  if (!isTunnel) return new Agent({ ...options, proxyEnv: { HTTP_PROXY: url.href } })
+  // Node's own agent opens no tunnel for `ws:`.
+  return new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, options)
 }

@@ -11,7 +11,7 @@ import { importGraph, loadedWith } from './sources.ts'
 const LIGHT = ['commander', 'proxy-from-env', 'string-width']
 
 /** Modules that a command may load besides, if its flags or the terminal call for it. */
-const ON_DEMAND = ['cli-progress', 'http-proxy-agent', 'https-proxy-agent']
+const ON_DEMAND = ['cli-progress', 'https-proxy-agent']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
