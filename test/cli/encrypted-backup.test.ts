@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { generateHybridIdentity } from 'age-encryption'
 import { expect, test } from 'vitest'
+import { createServer } from '../../src/index.ts'
 import { encryptionTo } from '../../src/server/backup/age.ts'
 import { MANIFEST_FILE, restingBackup, writeAnyBackup } from '../../src/server/backup/backup.ts'
 import { markersIn } from '../support/markers.ts'
@@ -66,6 +68,25 @@ test('a bad recipient or a stream that ends early leaves no file', async () => {
   const written = writeAnyBackup(dir, cut(), { encryption: encryptionTo([key.recipient]) })
   await expect(written).rejects.toMatchObject({ code: 'SKERRY_BACKUP_INVALID' })
   expect(readdirSync(dir)).toEqual([])
+})
+
+test('a node and the command refuse a mix of classic and post-quantum keys at the start, and take the latter alone', async () => {
+  const { backUp } = await office()
+  const classic = await keyPair()
+  const hybrid = await keyPair(generateHybridIdentity)
+  const mix = [classic.recipient, hybrid.recipient]
+  const step = 'name only post-quantum keys'
+  const dir = scratchDir()
+  expect((await backUp(mix, dir)).stderr).toContain(step)
+  expect(readdirSync(dir)).toEqual([])
+  for (const target of [{ dir }, { to: dir }]) {
+    const starting = createServer({ data: scratchDir(), backup: { ...target, encryptTo: mix } })
+    await expect(starting).rejects.toThrow(step)
+  }
+
+  const backup = await backUp([hybrid.recipient])
+  const restore = ['restore', backup.dir, '--identity', hybrid.file, '--data', scratchDir()]
+  expect(await run(restore)).toMatchObject({ code: 0 })
 })
 
 test('--keep removes only backups with the same recipients, and none if the new one lacks a file', async () => {

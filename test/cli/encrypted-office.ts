@@ -10,8 +10,9 @@ export const MARKERS = ['marker-of-the-path', 'marker-of-the-entry', 'marker-of-
 export const PATH = `visits/${MARKERS[0]}`
 export const FILE = 'records.msgpack.gz.age'
 
-export async function keyPair() {
-  const [secret, file] = [await generateX25519Identity(), `${scratchDir()}/backup.key`]
+export async function keyPair(generate = generateX25519Identity) {
+  const secret = await generate()
+  const file = `${scratchDir()}/backup.key`
   writeFileSync(file, `# a comment\r\n${secret}\r\n`)
   return { secret, file, recipient: await identityToRecipient(secret) }
 }

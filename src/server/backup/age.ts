@@ -18,12 +18,16 @@ export function isHardwareKey(recipient: string): boolean {
   return /^age1tag(pq)?1/.test(recipient)
 }
 
+function isPostQuantum(recipient: string): boolean {
+  return /^age1(tag)?pq1/.test(recipient)
+}
+
 /** Explains how to restore with a hardware key, which takes a plugin of age; undefined if no recipient is one. */
 function hardwareKeyAdvice(recipients: readonly string[]): string | undefined {
   return recipients.some(isHardwareKey) ? DECRYPT_FIRST : undefined
 }
 
-/** @throws SKERRY_OPTION_INVALID if one of them is no public key */
+/** @throws SKERRY_OPTION_INVALID if one of them is no public key, or only some are post-quantum */
 export function encryptionTo(given: readonly string[], option = 'encrypt-to'): BackupEncryption {
   const recipients = [...new Set(given)].sort()
   const encrypter = new Encrypter()
@@ -35,6 +39,12 @@ export function encryptionTo(given: readonly string[], option = 'encrypt-to'): B
       const why = 'use a public key that begins with age1, exactly as age-keygen -y prints it'
       throw skerryError('OPTION_INVALID', option, shown, why)
     }
+  }
+  // The library refuses such a mix only when it encrypts, which would fail each backup of a running node.
+  if (recipients.some(isPostQuantum) && !recipients.every(isPostQuantum)) {
+    const why =
+      'name only post-quantum keys (age1pq1…, age1tagpq1…) or only classic ones, and keep all key files for the earlier backups'
+    throw skerryError('OPTION_INVALID', option, 'a mix of classic and post-quantum keys', why)
   }
   return {
     recipients,
