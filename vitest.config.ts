@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { builtSources } from './test/support/built.ts'
@@ -18,14 +17,6 @@ const GLOBAL_SETUP = [
   './test/released/builds.ts',
 ]
 
-/** Keeps the flags that this version of Node knows. An unknown one would end each worker at its start. */
-function knownFlags(...flags: string[]): string[] {
-  // Stryker runs the tests in threads, which take no flags of V8.
-  if ('STRYKER_MUTATOR_WORKER' in process.env) return []
-  const known = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' })
-  return flags.filter((flag) => known.includes(`  ${flag.replace(/^--no-/, '--').split('=')[0]} `))
-}
-
 /** With V8's defaults, a tenth of the tests' time goes into collecting garbage. */
 const ROOMY_HEAP = [
   '--min-semi-space-size=32',
@@ -35,6 +26,9 @@ const ROOMY_HEAP = [
 
 /** Tests set up unsafe nodes on purpose, and their warnings would bury the report. */
 const QUIET = '--disable-warning=SKERRY_WARNING'
+
+/** Stryker runs the tests in threads, which take no flags of V8. */
+const v8Flags = (...flags: string[]) => ('STRYKER_MUTATOR_WORKER' in process.env ? [] : flags)
 
 /** What a plain `npx vitest` runs with: any file, on the sources. */
 const everyRun: TestUserConfig = {
@@ -53,10 +47,7 @@ const everyRun: TestUserConfig = {
   // Further ones only load and optimise the same code again, and bring each test closer to its timeouts.
   maxWorkers: availableParallelism() + 2,
   // Tests run much code a few times each. With V8's defaults, a quarter of their time goes into optimising it.
-  execArgv: knownFlags(
-    ...['--no-turbo-inlining', '--interrupt-budget=150000', '--no-flush-bytecode'],
-    ...ROOMY_HEAP,
-  ).concat(QUIET),
+  execArgv: v8Flags('--no-turbo-inlining', '--no-flush-bytecode', ...ROOMY_HEAP).concat(QUIET),
   // CommonJS packages look to the tests as Node shows them to the product.
   deps: { interopDefault: false },
   // Nor is what is built compiled once more.
@@ -70,7 +61,7 @@ const everyRun: TestUserConfig = {
 const laterTiers: TestUserConfig = {
   globalSetup: ['./test/support/install.ts', ...GLOBAL_SETUP],
   // Long simulations repay V8's optimising.
-  execArgv: knownFlags(...ROOMY_HEAP).concat(QUIET),
+  execArgv: v8Flags(...ROOMY_HEAP).concat(QUIET),
 }
 
 /** What each `--mode` changes. */
