@@ -1,10 +1,15 @@
 #!/usr/bin/env node
+import { enableCompileCache } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { failureOf } from './failure.ts'
 import { fileFailure } from './file.ts'
 import { writeCompletely } from './file-output.ts'
 import { runCommand } from './program.ts'
 import { writeErr } from './output.ts'
+
+// The cache holds code, so it lies in the package. Its default, the temporary folder, is open to other users.
+const cache = new URL('node_modules/.cache/compiled', import.meta.resolve('skerry/package.json'))
+enableCompileCache(fileURLToPath(cache))
 
 writeCompletely(process.stdout)
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
