@@ -106,6 +106,7 @@ const impureGlobals = [
 
 const impureProperties = [
   { object: 'Math', property: 'random', message: fromEnv },
+  { object: 'Temporal', property: 'Now', message: fromEnv },
   ...['localeCompare', 'toLocaleString', 'toLocaleLowerCase', 'toLocaleUpperCase'].map(
     (property) => ({ property, message: 'The outcome depends on the machine.' }),
   ),
@@ -171,6 +172,7 @@ const simulation: OxlintOverride = {
     'no-restricted-properties': [
       'error',
       { object: 'Math', property: 'random', message: 'Chance comes from the seed.' },
+      { object: 'Temporal', property: 'Now', message: 'Time comes from the simulated Env.' },
     ],
   },
 }

@@ -42,6 +42,7 @@ const EVERYWHERE = {
 
 const PURE = ['core', 'store', 'state', 'sync', 'cluster', 'events', 'features/files', 'client']
 const NOW = 'export const now = Date.now()'
+const INSTANT = 'export const now = Temporal.Now.instant()'
 const RANDOM = 'export const chance = Math.random()'
 const LOG = "console.log('text')"
 const WRITE = "process.stdout.write('text')"
@@ -67,6 +68,7 @@ const PLANTED: Planted[] = [
   ...PURE.flatMap((name): Planted[] => [
     [`src/${name}`, NOW, 'no-restricted-globals'],
     [`src/${name}`, 'globalThis.setTimeout(() => {})', 'no-restricted-globals'],
+    [`src/${name}`, INSTANT, 'no-restricted-properties'],
     [`src/${name}`, RANDOM, 'no-restricted-properties'],
     [`src/${name}`, "export const order = 'a'.localeCompare('b')", 'no-restricted-properties'],
     [`src/${name}`, "import 'fs'", 'no-restricted-imports'],
@@ -82,6 +84,7 @@ const PLANTED: Planted[] = [
   ...['src/sim', 'test/sync/sim'].flatMap((folder): Planted[] => [
     [folder, NOW, 'no-restricted-globals'],
     [folder, 'globalThis.setTimeout(() => {})', 'no-restricted-globals'],
+    [folder, INSTANT, 'no-restricted-properties'],
     [folder, RANDOM, 'no-restricted-properties'],
   ]),
 
