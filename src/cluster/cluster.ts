@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../core/env.ts'
+import { type Env, wallMs } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import { Deferred } from '../core/deferred.ts'
 import { sleep } from '../core/sleep.ts'
@@ -212,7 +212,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       const member = memberOf(view, id)
       if (member.stopped || member.status === 'dead') return undefined
       const incarnation = this.#nextIncarnation(member.incarnation + 1)
-      const awaySinceMs = member.awaySinceMs ?? this.#nowMs
+      const awaySinceMs = member.awaySinceMs ?? wallMs(this.#parts.env)
       return { members: [{ ...member, ...aside, incarnation, stopped: true, awaySinceMs }] }
     })
   }
@@ -339,7 +339,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       const member = memberOf(view, id)
       const incarnation = this.#nextIncarnation(member.incarnation + 1)
       const health = { status: 'alive', ready: member.ready, failures: 0 } as const
-      return { members: [{ ...withHealth(member, health, this.#nowMs), incarnation }] }
+      return { members: [{ ...withHealth(member, health, wallMs(this.#parts.env)), incarnation }] }
     })
   }
 
@@ -417,11 +417,7 @@ export class Cluster extends EventStream<ClusterEvent> {
    * the number also grows if the member was removed in between.
    */
   #nextIncarnation(incarnation: number): number {
-    return Math.max(incarnation, this.#nowMs)
-  }
-
-  get #nowMs(): number {
-    return Number(this.#parts.env.now() / NS_PER_MS)
+    return Math.max(incarnation, wallMs(this.#parts.env))
   }
 
   /**

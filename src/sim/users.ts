@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../core/env.ts'
+import { wallMs } from '../core/env.ts'
 import { Handout } from '../features/users/handout.ts'
 import { StoredUserList } from '../features/users/stored-list.ts'
 import { Parts, type SharedUserList } from '../features/users/places.ts'
@@ -99,7 +99,7 @@ class UserRun {
     const parts = () => list() && new Parts(list()!, env.hash)
     const handout: Handout = sync.use(new Handout(sync.context, { parts, asOfMs, failed }))
     Promise.all([stored.load(), handout.load()]).then(changed, failed)
-    const ageOf = (ms: number | undefined) => ms && Number(env.now() / NS_PER_MS) - ms
+    const ageOf = (ms: number | undefined) => ms && wallMs(env) - ms
     this.#running.set(sync, {
       ...{ handout, version, isSaved: () => stored.digest !== '' },
       agesMs: () => [

@@ -1,5 +1,5 @@
 import { pack, unpack } from '../core/codec.ts'
-import { type Env, NS_PER_MS } from '../core/env.ts'
+import { type Env, wallMs } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import type { LostRun } from '../store/decisions.ts'
 import { RECORD } from '../store/records.ts'
@@ -14,11 +14,9 @@ type PauseStore = DecisionStore & Pick<Store, 'saveNotes' | 'lead'>
 /** What has paused the actions: a restore, the proof of lost decisions, or the option `pauseActions`. */
 export type PauseCause = 'restore' | 'loss' | 'option'
 
-const nowMs = (env: Env) => Number(env.now() / NS_PER_MS)
-
 /** Pauses the actions and transactions of a store that was just restored. */
 export function pauseAfterRestore(store: PauseStore, env: Env): Promise<void> {
-  return store.saveNotes([{ name: RECORD.actionsPausedAt, value: pack(nowMs(env)) }])
+  return store.saveNotes([{ name: RECORD.actionsPausedAt, value: pack(wallMs(env)) }])
 }
 
 /**
@@ -57,7 +55,8 @@ export class ActionPause {
   refresh(): void {
     const stored = this.#store.noteNow(RECORD.actionsPausedAt)
     const restoredMs = stored ? (unpack(stored) as number) : -Infinity
-    this.#restoredMs = nowMs(this.#env) - restoredMs < MAX_RESTORE_PAUSE_MS ? restoredMs : undefined
+    this.#restoredMs =
+      wallMs(this.#env) - restoredMs < MAX_RESTORE_PAUSE_MS ? restoredMs : undefined
     this.lostRuns = this.losses.listOpen()
     this.#readAt = this.losses.revision
   }
@@ -89,7 +88,7 @@ export class ActionPause {
 
   /** Returns the time up to which the loss that has caused this pause may have taken decisions. */
   #findEndOfLoss(): number {
-    const now = nowMs(this.#env)
+    const now = wallMs(this.#env)
     // The clock of the machine that has restored may be ahead.
     if (this.#restoredMs !== undefined) return Math.min(this.#restoredMs, now)
     const stored = this.#store.noteNow(RECORD.lostUntil)

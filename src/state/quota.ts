@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../core/env.ts'
+import { type Env, wallMs } from '../core/env.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import { principalName, type Writer } from '../store/entry-store.ts'
 
@@ -172,7 +172,7 @@ export class Allowance {
     const { writes, bytes, fileBytes } = this.#used
     const { limited } = this
     const ageMs = Math.round(this.#env.monotonicMs() - this.#dayBeganMs)
-    const sinceMs = Number(this.#env.now() / NS_PER_MS) - ageMs
+    const sinceMs = wallMs(this.#env) - ageMs
     return { user: this.#user, sinceMs, writes, bytes, fileBytes, ...(limited && { limited }) }
   }
 

@@ -1,5 +1,5 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../core/hlc.ts'
-import { NS_PER_MS } from '../core/env.ts'
+import { nsToMs } from '../core/env.ts'
 import type { SyncEvent } from './event.ts'
 import type { Link } from './link/link.ts'
 import type { SyncOptions } from './options.ts'
@@ -29,7 +29,7 @@ export class PeerClocks {
     this.#offsets.shift(-(this.#options.onClockMeasured?.() ?? 0n))
     this.#offsets.note(peer.nodeId, clockOffsetNs, leads)
     this.#options.store.correctClock(this.#offsets.correction())
-    this.#checkDrift(peer.nodeId, Number(clockOffsetNs / NS_PER_MS))
+    this.#checkDrift(peer.nodeId, nsToMs(clockOffsetNs))
   }
 
   /** Gives corrected timestamps to unacknowledged local writes that were made while the clock was ahead. */

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { type EventLogOptions, openEventLog } from '../../src/events/log/log.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import type { ConsumedEvent, ConsumeOptions } from '../../src/events.ts'
-import { wallMs } from '../../src/events/log/key.ts'
 import { diagnoseEvents } from '../../src/events/server/findings.ts'
 import { group } from './group.ts'
 import { Site } from './site.ts'

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import { sleep } from '../../src/core/sleep.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { RECENT_KEYS, WriteMarks } from '../../src/events/log/write-marks.ts'
 import type { BatchHandler } from '../../src/events/consumers/options.ts'

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import type { StoredEvent } from '../../src/events.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { Site } from './site.ts'
 import { trio } from './trio.ts'

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { wallMs } from '../../src/core/env.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { Progress } from '../../src/events/consumers/progress.ts'
 import { diagnoseEvents } from '../../src/events/server/findings.ts'

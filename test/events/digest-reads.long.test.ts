@@ -1,12 +1,13 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import {
   createCoordinator,
   openEngine,
   openEventLog,
   type PeerTransport,
 } from '../../src/events.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { DATABASE } from '../../src/store/sqlite/schema.ts'
 import { scratchDir } from '../cli/command.ts'

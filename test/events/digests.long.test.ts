@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { wallMs } from '../../src/core/env.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { Site } from './site.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
-import { wallMs } from '../../src/events/log/key.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { all, plain, trio } from './trio.ts'

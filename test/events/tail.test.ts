@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { wallMs } from '../../src/core/env.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { Tail } from '../../src/events/reading/tail.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'

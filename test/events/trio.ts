@@ -1,6 +1,7 @@
 import { vi } from 'vitest'
+import { wallMs } from '../../src/core/env.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/events/log/key.ts'
 import { type EventLog, openEventLog } from '../../src/events/log/log.ts'
 import type { CoordinatorOptions } from '../../src/events/options.ts'
 import type { Answer } from '../../src/events/peers/storage.ts'

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { nsToMs } from '../../core/env.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
@@ -143,7 +144,7 @@ function lineOf({ path, peer, data, written }: Version, { horizons }: Page): str
 }
 
 function dateOf(timestamp: bigint): string {
-  return new Date(Number(timestamp / 1_000_000n)).toISOString()
+  return new Date(nsToMs(timestamp)).toISOString()
 }
 
 async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {

@@ -5,7 +5,7 @@ import type { RegistryContents } from '../../cluster/registry-copy.ts'
 import { digestContents, EmbeddedRegistry, readTable } from '../../cluster/registry/embedded.ts'
 import { holdsDatabase, openRegistryStore } from '../../cluster/server/directory.ts'
 import { KeyMarkers } from '../../cluster/work/key-markers.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { wallMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { machineEnv } from '../../server/machine/env.ts'
 import { LOCK } from '../../store/sqlite/files.ts'
@@ -75,7 +75,7 @@ async function readStore(store: Store): Promise<RegistryContents | undefined> {
     markers: (await registry.keysIn([slots])).get(slots) ?? [],
     checkpoints,
     // The clock counts too, since the directory may be outdated and the target's clock behind.
-    epoch: Math.max(table.epoch, Number(machineEnv.now() / NS_PER_MS)),
+    epoch: Math.max(table.epoch, wallMs(machineEnv)),
     isWhole: !isDamaged && !(await new KeyMarkers(registry, slots).areKeysLost(head.life!)),
     digest: `${snapshot.version} ${await digestContents(store, machineEnv, slots)}`,
   }

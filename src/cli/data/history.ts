@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { nsToMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/format.ts'
@@ -170,7 +171,7 @@ function timeAndWriter(fields: ReadonlyMap<string, string>): [time: string, writ
   const [origin, by, via] = textsIn(fields, ['origin', 'by', 'via'])
   const timestamps = [fields.get('created') ?? '0', fields.get('updated')!].map(BigInt)
   const newest = timestamps[0]! > timestamps[1]! ? timestamps[0]! : timestamps[1]!
-  const written = new Date(Number(newest / 1_000_000n)).toISOString()
+  const written = new Date(nsToMs(newest)).toISOString()
   const name = escapeLine(by!)
   const writer = via ? [name || origin, via] : [name, origin]
   return [written, writer.filter(Boolean).join(' at ') || '-']

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, type Env, wallMs } from '../../core/env.ts'
 import { Detector, isSameHealth } from './detector.ts'
 import type { DetectorEffect, DetectorOptions, Health } from './detector.ts'
 import { isReady, isRestarting, withHealth } from '../member.ts'
@@ -231,7 +231,7 @@ export class LeaderTerm {
     try {
       while (this.#pendingHealth.size > 0 && !this.#closed) {
         const found = new Map(this.#pendingHealth)
-        const nowMs = Number(this.#parts.env.now() / NS_PER_MS)
+        const nowMs = wallMs(this.#parts.env)
         const draft = (view: View): Draft | undefined => {
           const members = withChangedHealth(view.members, found, nowMs)
           return members.length > 0 ? { members } : undefined

@@ -1,4 +1,4 @@
-import { wallMs } from '../log/key.ts'
+import { wallMs } from '../../core/env.ts'
 import type { Records } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { ConsumerHost } from './host.ts'

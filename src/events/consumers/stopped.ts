@@ -1,6 +1,6 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
+import { type CancelTimer, type Env, wallMs } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
-import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
+import { keyAt, keyTimeMs } from '../log/key.ts'
 import type { Records } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import { lastDeadLetterOf } from './dead-letters.ts'

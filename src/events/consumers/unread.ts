@@ -1,5 +1,4 @@
-import type { Env } from '../../core/env.ts'
-import { wallMs } from '../log/key.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { type RecordChange, type Records, segment, under, unsegment } from '../log/records.ts'
 import type { ExpiredEvents } from '../peers/consumer-status.ts'
 

@@ -1,4 +1,4 @@
-import { NS_PER_MS, type Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { hashOf } from '../peers/peers.ts'
 
 export type KeyGenerator = () => string
@@ -71,10 +71,6 @@ type Parts = [number, number, number, number, number, number]
 /** Returns the lowest possible event key for a time, to be used as a range bound. */
 export function keyAt(timeMs: number): string {
   return timeText(timeMs).padEnd(27, '0')
-}
-
-export function wallMs(env: Pick<Env, 'now'>): number {
-  return Number(env.now() / NS_PER_MS)
 }
 
 const MS_PER_DAY = 86_400_000

@@ -1,5 +1,5 @@
 import { detached } from '../../core/text.ts'
-import type { CancelTimer, Env } from '../../core/env.ts'
+import { type CancelTimer, type Env, wallMs } from '../../core/env.ts'
 import { skerryError, type SkerryError } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import type { Engine } from '../../store/engine.ts'
@@ -10,7 +10,7 @@ import {
   type Interval,
   type IntervalLength,
 } from './interval.ts'
-import { keyAt, keyTimeMs, wallMs } from './key.ts'
+import { keyAt, keyTimeMs } from './key.ts'
 import { PAGE_CHARACTERS, Records, type TextRecord } from './records.ts'
 import { HOUR_LENGTH, LogDigests } from './digests.ts'
 import { LogStart } from './log-start.ts'

@@ -1,6 +1,6 @@
-import type { Env } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { keyBound } from '../log/bounds.ts'
-import { keyAt, wallMs } from '../log/key.ts'
+import { keyAt } from '../log/key.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
 import { sleep } from '../../core/sleep.ts'
 

@@ -1,6 +1,5 @@
-import type { Env } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import type { Hint, Hints } from './hints.ts'
-import { wallMs } from '../log/key.ts'
 import { isConflict, isExpired, isLeaving } from '../peers/attempt.ts'
 import { sleep } from '../../core/sleep.ts'
 

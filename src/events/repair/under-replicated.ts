@@ -1,4 +1,4 @@
-import { NS_PER_MS, type Env } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { HOUR_LENGTH } from '../log/digests.ts'
 import { keyTimeMs } from '../log/key.ts'
 import { segment, under, unsegment, type Records } from '../log/records.ts'
@@ -90,7 +90,7 @@ export class UnderReplicatedEvents {
 
   async set(event: Omit<UnderReplicated, 'sinceMs'>): Promise<UnderReplicated> {
     const { key, ...rest } = event
-    const sinceMs = this.get(key)?.sinceMs ?? Number(this.#env.now() / NS_PER_MS)
+    const sinceMs = this.get(key)?.sinceMs ?? wallMs(this.#env)
     const value = JSON.stringify({ sinceMs, ...rest })
     if (this.#unsaved.has(key) || value !== this.#read(key)) await this.#write(key, value)
     return { ...event, sinceMs }

@@ -1,5 +1,6 @@
+import { wallMs } from '../../core/env.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
-import { keyTimeMs, wallMs } from '../log/key.ts'
+import { keyTimeMs } from '../log/key.ts'
 import type { Nodes } from '../reading/nodes.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'

@@ -1,4 +1,4 @@
-import type { Env } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
 import { type Logger, warnOperator } from '../../server/log.ts'
@@ -6,7 +6,6 @@ import { invalid } from '../../server/options/kinds.ts'
 import type { ByName } from '../../server/receivers/options.ts'
 import { Receiver } from '../../server/receivers/receiver.ts'
 import { startKey, type UrlOptions } from '../consumers/url-consumer.ts'
-import { wallMs } from '../log/key.ts'
 import type { UrlConsumerOptions } from './table.ts'
 
 interface Resolved extends UrlOptions {

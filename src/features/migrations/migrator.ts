@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isWithinLimits, scanData } from '../../core/json-scan.ts'
 import * as merge from '../../core/merge/merge.ts'
@@ -112,7 +112,7 @@ export class NodeMigrator implements Migrator {
   }
 
   #noteOldWrite(step: merge.Step, timestamp: bigint): void {
-    const ms = Number(timestamp / NS_PER_MS)
+    const ms = nsToMs(timestamp)
     if (ms > (this.oldWritesMs.get(step) ?? 0)) this.oldWritesMs.set(step, ms)
   }
 }

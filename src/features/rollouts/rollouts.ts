@@ -1,5 +1,5 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { NS_PER_MS, wallMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
@@ -260,7 +260,7 @@ export class Rollouts implements SyncExtension {
   async #amend(path: string, version: SettingVersion, report: Applied): Promise<void> {
     const { store, env } = this.#context
     const before = this.#receipts.find(store.nodeId, path)
-    const after = amended(before ?? { path }, version, report, Number(env.now() / NS_PER_MS))
+    const after = amended(before ?? { path }, version, report, wallMs(env))
     if (JSON.stringify(after) === JSON.stringify(before)) return
     const others: Receipt[] = []
     await new TimeSlice(env).each(this.#ownExcept(path), async (other) => {

@@ -1,6 +1,6 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
 import { backoffSpanMs } from '../../core/backoff.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { NS_PER_MS, nsToMs } from '../../core/env.ts'
 import { wholeTimestamp } from '../../core/merge/merge.ts'
 import { EVERYTHING, isGlob } from '../../core/path.ts'
 import type { StateParts } from '../../state/parts.ts'
@@ -47,7 +47,7 @@ export interface RecordedTry {
 
 /** Returns the time from which a task is due. `dueAt: 0` counts from its write. */
 export function findDueTime(entry: Entry): number {
-  return readTask(entry.data).dueAt || Number(timestampOf(entry) / NS_PER_MS)
+  return readTask(entry.data).dueAt || nsToMs(timestampOf(entry))
 }
 
 /** Reads and updates the entries of one kind of scheduled task. These are the node's own writes, and pass no filter. */
@@ -63,7 +63,7 @@ export class TaskEntries {
   }
 
   get nowMs(): number {
-    return Number(this.#parts.store.time() / NS_PER_MS)
+    return nsToMs(this.#parts.store.time())
   }
 
   /** Lists at least the first `limit` tasks that have a time, soonest first. The index finds them without a scan. */
@@ -143,7 +143,7 @@ export class TaskEntries {
     const secondRunMs = this.#declared.schedule?.findNext(dueAt) ?? Infinity
     return {
       notRunUntil,
-      hasSeveralRuns: secondRunMs <= Number(lostUntil / NS_PER_MS),
+      hasSeveralRuns: secondRunMs <= nsToMs(lostUntil),
       isConfirmed: record.doubtedTry !== undefined,
     }
   }

@@ -1,4 +1,4 @@
-import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, nsToMs } from '../../core/env.ts'
 import type { Finding } from '../../core/fleet/findings.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
 import type { StateParts } from '../../state/parts.ts'
@@ -139,7 +139,7 @@ export class Scheduler {
     pause?.refreshIfStale()
     return {
       node: store.nodeId,
-      nowMs: Number(store.time() / NS_PER_MS),
+      nowMs: nsToMs(store.time()),
       isPaused: pause?.cause !== undefined,
     }
   }

@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { isGlob } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { type Fields, PATH } from '../../core/query/key.ts'
@@ -34,7 +34,7 @@ export async function visitTasks(
   restart: () => void,
 ): Promise<void> {
   const { pattern, task } = runner.declared
-  const nowMs = Number(store.time() / NS_PER_MS)
+  const nowMs = nsToMs(store.time())
   const classify = (path: string, dueAt: unknown, tries: number): TaskState => {
     if (runner.running.has(path)) return 'running'
     if (dueAt === null) return 'held'

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { readRecords, recordOf } from './records.ts'
@@ -75,7 +75,7 @@ export class Guesses {
     if (count >= MAX_FAILURES) return Infinity
     const doublings = count - FREE_FAILURES
     const delayMs = doublings < 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** doublings)
-    const passedMs = this.#nowMs() - lastMs
+    const passedMs = wallMs(this.#env) - lastMs
     // A clock that was set back must not lock anybody out until it has caught up.
     const byName = passedMs < 0 ? 0 : delayMs - passedMs
     const owedMs = (this.#forgivenMs.get(guess.address) ?? 0) - this.#env.monotonicMs()
@@ -88,7 +88,7 @@ export class Guesses {
     const fromMs = Math.max(this.#forgivenMs.get(address) ?? 0, this.#env.monotonicMs())
     remember(this.#forgivenMs, address, fromMs + ADDRESS_INTERVAL_MS)
     const count = (this.#failuresOf(guess)?.count ?? 0) + 1
-    const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
+    const failures = { count, lastMs: wallMs(this.#env), of: this.#env.hash(password ?? '') }
     if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
     this.#users.set(name, failures)
     await this.#store.saveNotes([recordOf(RECORD.signInFailures + name, failures)])
@@ -103,10 +103,6 @@ export class Guesses {
     if (password === undefined) return this.#unknown.get(this.#env.hash(name))
     const failures = this.#users.get(name)
     return failures?.of === this.#env.hash(password) ? failures : undefined
-  }
-
-  #nowMs(): number {
-    return Number(this.#env.now() / NS_PER_MS)
   }
 }
 

@@ -1,5 +1,5 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { pathJson } from '../../core/path.ts'
 import type { Message } from '../../core/receiver.ts'
 import type { TextChange } from '../../state/feed/feed.ts'
@@ -22,5 +22,5 @@ export function messageFor({ entry, isDeferred }: TextChange, id: string): Messa
 }
 
 export function writtenMs(entry: Entry): number {
-  return Number(timestampOf(entry) / NS_PER_MS)
+  return nsToMs(timestampOf(entry))
 }

@@ -1,5 +1,5 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import type { FeedAnswer } from '../../core/follow.ts'
 import { retiredFieldIn } from '../../core/merge/merge.ts'
@@ -98,7 +98,7 @@ export class Webhook {
   #statusWith(oldest: Pending | undefined): WebhookStatus {
     const { name, path, host, env } = this.#parts
     const [failure, hints] = [this.#failure, this.#hints?.texts()]
-    const nowMs = Number(env.now() / NS_PER_MS)
+    const nowMs = wallMs(env)
     return {
       ...{ name, path, host, gap: this.#position?.gap },
       needsReset: this.#position !== undefined && this.#position.path !== path,

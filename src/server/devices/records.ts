@@ -1,6 +1,6 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { type ListedDevice, MAX_DEVICES, type UnseenDevices } from '../../core/devices.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
@@ -61,7 +61,7 @@ export class DeviceRecords {
   }
 
   get nowMs(): number {
-    return Number(this.#env.now() / NS_PER_MS)
+    return wallMs(this.#env)
   }
 
   get hasUnsaved(): boolean {

@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
-import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
+import { type Env, NS_PER_MS, nsToMs, type Uptime, wallMs } from '../../core/env.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { containRejection, newAsyncScope } from './async-context.ts'
 import { newCallTracker } from './call-tracker.ts'
@@ -77,7 +77,7 @@ function uptimeMeter(elapsedMs: () => number): () => Uptime | undefined {
   const boot = bootId()
   const aheadMs = uptime() * 1000 - elapsedMs()
   // Some containers report their own uptime with the host's boot id.
-  const isOwn = uptime() * 1000 < Number(process.hrtime.bigint() / NS_PER_MS) - 1000
+  const isOwn = uptime() * 1000 < nsToMs(process.hrtime.bigint()) - 1000
   if (boot === undefined || isOwn) return () => undefined
   return () => ({ boot, ms: aheadMs + elapsedMs() })
 }

@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { reasonOf } from '../../core/reason.ts'
 import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
@@ -98,7 +98,7 @@ export class Receiver {
 
   /** Reads both files for each request, so that a change needs no restart. */
   #headersOf(id: string, body: Buffer): Record<string, string> {
-    const timestamp = `${Math.floor(this.#nowMs() / 1000)}`
+    const timestamp = `${Math.floor(wallMs(this.#env) / 1000)}`
     const sign = (secret: Buffer) =>
       `v1,${createHmac('sha256', secret).update(`${id}.${timestamp}.`).update(body).digest('base64')}`
     return {
@@ -114,12 +114,8 @@ export class Receiver {
   #retryAfterMs({ headers: { 'retry-after': after = '', date = '' } }: IncomingMessage) {
     if (/^\d+$/.test(after)) return Number(after) * 1000
     // Prefer the receiver's clock, since that of this node may be wrong.
-    const delayMs = Date.parse(after) - (Date.parse(date) || this.#nowMs())
+    const delayMs = Date.parse(after) - (Date.parse(date) || wallMs(this.#env))
     return delayMs >= 0 ? delayMs : undefined
-  }
-
-  #nowMs(): number {
-    return Number(this.#env.now() / NS_PER_MS)
   }
 
   #read<Field extends keyof ReceiverOptions, T>(

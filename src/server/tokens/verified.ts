@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import type { Principal } from '../access/access.ts'
 
 /** The time for which a verified token is accepted without checking its signature again. */
@@ -24,7 +24,7 @@ export class VerifiedTokens {
 
   /** @throws the errors of `verify` */
   principalOf(token: string): Principal | Promise<Principal> {
-    const nowMs = Number(this.#env.now() / NS_PER_MS)
+    const nowMs = wallMs(this.#env)
     const digest = hash('sha256', token, 'base64url')
     const known = this.#cache.get(digest)
     if (known && known.untilMs > nowMs && !known.principal.isWithdrawn?.()) return known.principal

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { httpUrl } from '../../core/address.ts'
 import { skerryError } from '../../core/errors.ts'
 import { warningOnce } from '../../core/warning-once.ts'
@@ -65,7 +65,7 @@ function signatures(env: Env, secrets: ClusterSecrets): PeerHeaders {
   return ({ url, method, path, body }) => {
     const [preferred] = secrets.current()
     const signed = { method, target: path, body }
-    const authorization = signature(preferred!, signed, Number(env.now() / NS_PER_MS))
+    const authorization = signature(preferred!, signed, wallMs(env))
     const called = calledSignature(preferred!, authorization, calledAddress(url))
     return { authorization, [CALLED_HEADER]: called }
   }

@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { wallNs } from '../env.ts'
 import type { World } from '../world.ts'
 import type { Machine } from './machine.ts'
@@ -66,7 +66,7 @@ export class Ledger {
     const write = this.#writeOf(data)
     if (write === undefined || write.isAtSkerry) return
     write.isAtSkerry = true
-    if (created >= updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
+    if (created >= updated) write.createdMs = nsToMs(created - wallNs(0))
   }
 
   /** Tells the checker that a written value may be lost: a client overwrote or deleted it on a legacy Go server. */

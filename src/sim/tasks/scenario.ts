@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, nsToMs } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { doubtfulCounts } from '../../core/merge/merge.ts'
 import { Indexes } from '../../features/indexes/indexes.ts'
@@ -331,7 +331,7 @@ class Office {
 }
 
 function readTime({ store }: Node): number {
-  return Number(store.time() / NS_PER_MS)
+  return nsToMs(store.time())
 }
 
 export function tasksScenario(defects: TaskDefects = {}): Scenario {

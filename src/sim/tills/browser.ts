@@ -1,5 +1,5 @@
 import type { Broadcast, Locks, Platform } from '../../client/platform.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { wallMs } from '../../core/env.ts'
 import { WallClock } from '../env.ts'
 import type { Process } from '../process.ts'
 import type { World } from '../world.ts'
@@ -57,7 +57,7 @@ export class Browser {
         addEventListener: (type, listener) => void this.#listenersOf(tab, type).add(listener),
         removeEventListener: (type, listener) => void this.#listenersOf(tab, type).delete(listener),
       },
-      nowMs: () => Number(this.clock.now() / NS_PER_MS),
+      nowMs: () => wallMs(this.clock),
       monotonicMs: () => world.nowMs - loadedAtMs,
       after: (delayMs, callback) => {
         // A timer that has come due in a frozen tab can still be cancelled.

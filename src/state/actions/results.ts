@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, nsToMs } from '../../core/env.ts'
 import { jsonRecord, readJson } from '../../store/decisions.ts'
 import { RECORD } from '../../store/records.ts'
 import type { MetadataRecord, Store } from '../../store/store.ts'
@@ -64,6 +64,6 @@ export class CallResults {
   }
 
   get #nowMs(): number {
-    return Number(this.#parts.store.time() / NS_PER_MS)
+    return nsToMs(this.#parts.store.time())
   }
 }

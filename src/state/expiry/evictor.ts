@@ -1,5 +1,5 @@
 import { timestampOf } from '../../core/entry.ts'
-import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, nsToMs } from '../../core/env.ts'
 import { intersect } from '../../core/path.ts'
 import type { Commit, Write } from '../../store/entry-store.ts'
 import type { HookFailure } from '../hooks.ts'
@@ -94,7 +94,7 @@ export class Evictor {
   #scheduleSweep(expiry: bigint | undefined): void {
     if (expiry === undefined || this.#closed) return
     const { env, store } = this.#context
-    const waitMs = Math.max(Number((expiry - store.time()) / NS_PER_MS) + 1, this.#intervalMs)
+    const waitMs = Math.max(nsToMs(expiry - store.time()) + 1, this.#intervalMs)
     const dueMs = env.monotonicMs() + waitMs
     if (dueMs >= this.#dueMs) return
     this.#cancelTimer?.()

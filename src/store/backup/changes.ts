@@ -1,5 +1,5 @@
 import { sizeOf } from '../../core/entry.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { CLOCK_KEY, KIND, metadataKey, packStored, versionKey } from '../layout.ts'
 import { RECORD, SECRET_PREFIX } from '../records.ts'
 import { type CommitObserver, isVersionStep, type StoreStep } from '../store-engine.ts'
@@ -102,7 +102,7 @@ export class Changes {
     let pending = this.#pending.get(part)
     if (!pending) this.#pending.set(part, (pending = { entries: new Map(), records: new Map() }))
     const { entries, records } = pending
-    this.lastCommitMs = Number(this.#env.now() / NS_PER_MS)
+    this.lastCommitMs = wallMs(this.#env)
     for (const step of steps) {
       if (isVersionStep(step)) {
         const { path, held = null } = step

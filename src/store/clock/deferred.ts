@@ -1,6 +1,6 @@
 import { readEntry, unpack } from '../../core/codec.ts'
 import { type Entry, timestampOf } from '../../core/entry.ts'
-import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, type Env, nsToMs } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Group } from '../commit/group.ts'
 import { allOf } from '../engine.ts'
@@ -110,7 +110,7 @@ export class DeferredVersions {
 
   #wait(timestamp: bigint): void {
     this.#soonest = timestamp
-    const ms = Number((timestamp - this.#clock.horizon()) / NS_PER_MS) + 1
+    const ms = nsToMs(timestamp - this.#clock.horizon()) + 1
     this.#reviewIn(Math.min(Math.max(ms, 0), MAX_WAIT_MS))
   }
 

@@ -1,7 +1,7 @@
 import { firstWhere } from '../../core/binary-search.ts'
 import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { compare } from '../../core/entry.ts'
-import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
+import { elapsedMs, type Env, NS_PER_MS, nsToMs } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { FRESH_NS } from '../../core/merge/merge.ts'
 import type { WrongPeriod } from '../commit/corrections.ts'
@@ -72,7 +72,7 @@ export class WriteTimes {
     const last = this.#samples.at(-1)
     if (last !== undefined) {
       const passedMs = monotonicMs - last.monotonicMs
-      const shownMs = Number((time - last.time) / NS_PER_MS)
+      const shownMs = nsToMs(time - last.time)
       if (passedMs < this.#stepMs && Math.abs(shownMs - passedMs) < STEP_MS) return
     }
     const sample = { seq, monotonicMs, time }
@@ -204,7 +204,7 @@ export class WriteTimes {
 }
 
 function extremesOf(samples: readonly ClockSample[]): ClockSample[] {
-  const bootTime = ({ time, monotonicMs }: ClockSample) => Number(time / NS_PER_MS) - monotonicMs
+  const bootTime = ({ time, monotonicMs }: ClockSample) => nsToMs(time) - monotonicMs
   const sorted = samples.toSorted((a, b) => bootTime(a) - bootTime(b))
   return sorted.length > 2 ? [sorted[0]!, sorted.at(-1)!] : sorted
 }

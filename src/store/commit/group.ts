@@ -1,5 +1,5 @@
 import { compareVersions, type Entry, sizeOf, timestampOf, tombstone } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
@@ -193,7 +193,7 @@ export class Group extends Staging {
     const { run, clock } = this.#context
     const read = (name: string) =>
       this.metadata.get(metadataKey(name))?.value ?? this.#context.note(metadataKey(name))
-    const { trail, records } = countDecision(read, run, Number(clock.time() / NS_PER_MS))
+    const { trail, records } = countDecision(read, run, nsToMs(clock.time()))
     for (const { name, value } of records) this.keep({ key: metadataKey(name), value })
     onDecided?.({ trail, entries: hasRange ? undefined : changed.map(({ entry }) => entry!) })
   }

@@ -1,5 +1,5 @@
 import { pack, readCount, readTuple, unpack } from '../../core/codec.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { RECORD } from '../records.ts'
 import type { Store } from '../store.ts'
 
@@ -76,7 +76,7 @@ export class FeedRetention {
   }
 
   #nowMs(): number {
-    return Number(this.#store.time() / NS_PER_MS)
+    return nsToMs(this.#store.time())
   }
 
   async #arrivals(): Promise<Arrival[]> {

@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../../core/env.ts'
+import { NS_PER_MS, nsToMs } from '../../core/env.ts'
 
 /** One measurement of a peer's clock, by ping and pong. */
 export interface ClockSample {
@@ -63,7 +63,7 @@ function maxErrorMs({ roundTripMs, atMs }: ClockSample, nowMs: number): number {
 }
 
 function agree(before: ClockSample, sample: ClockSample): boolean {
-  const apartMs = Math.abs(Number((sample.offsetNs - before.offsetNs) / NS_PER_MS))
+  const apartMs = Math.abs(nsToMs(sample.offsetNs - before.offsetNs))
   return (
     apartMs <= maxErrorMs(before, sample.atMs) + maxErrorMs(sample, sample.atMs) + RESOLUTION_MS
   )

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, NS_PER_MS, nsToMs } from '../../core/env.ts'
 import { ClockFilter, DRIFT_RATE, RESOLUTION_MS } from './clock-filter.ts'
 import type { Ping, Pong } from '../protocol/messages.ts'
 
@@ -57,7 +57,7 @@ export class PeerClock {
     const atMs = env.monotonicMs()
     const roundTripMs = atMs - asked.atMs
     this.roundTripMs = roundTripMs
-    const setMs = Math.abs(Number((wallNs - asked.wallNs) / NS_PER_MS) - roundTripMs)
+    const setMs = Math.abs(nsToMs(wallNs - asked.wallNs) - roundTripMs)
     if (setMs > RESOLUTION_MS + roundTripMs * DRIFT_RATE) return false
     const halfNs = BigInt(Math.round((roundTripMs * Number(NS_PER_MS)) / 2))
     const offsetNs = (leads ? time : clock) - (wallNs - halfNs)

@@ -1,5 +1,5 @@
 import { pack } from '../../core/codec.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { nsToMs } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
@@ -71,7 +71,7 @@ export class Announcement {
     if (url === undefined) return undefined
     const followers = peers.filter(({ follows, forgotten }) => follows !== false && !forgotten)
     return {
-      ...{ url, node: node!, sinceMs: Number(stamp! / NS_PER_MS) },
+      ...{ url, node: node!, sinceMs: nsToMs(stamp!) },
       nodes: followers.map((peer) => this.#statusOf(peer)),
     }
   }

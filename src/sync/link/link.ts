@@ -1,4 +1,4 @@
-import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, nsToMs } from '../../core/env.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import { PeerClock } from '../clock/peer-clock.ts'
@@ -153,7 +153,7 @@ export class Link {
 
   get clockOffsetMs(): number | undefined {
     const offsetNs = this.clockOffsetNs
-    return offsetNs === undefined ? undefined : Number(offsetNs / NS_PER_MS)
+    return offsetNs === undefined ? undefined : nsToMs(offsetNs)
   }
 
   /** Saves the replication progress, then closes the link. */

@@ -1,5 +1,5 @@
 import { sizeOf, timestampOf } from '../../core/entry.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, nsToMs } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 
@@ -172,7 +172,7 @@ export class LagSurvey {
   /** Seconds since a timestamp; 0 for one in the future. */
   #age(oldest: bigint | undefined): number {
     if (oldest === undefined) return 0
-    return Math.max(0, Number((this.#env.now() - oldest) / NS_PER_MS) / 1000)
+    return Math.max(0, nsToMs(this.#env.now() - oldest) / 1000)
   }
 }
 

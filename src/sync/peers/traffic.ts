@@ -1,5 +1,5 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
@@ -94,7 +94,7 @@ export class Traffic {
   }
 
   #accountOf(peer: string): Account {
-    const day = Math.floor(Number(this.#env.now() / NS_PER_MS) / DAY_MS)
+    const day = Math.floor(wallMs(this.#env) / DAY_MS)
     const account = this.#accounts.get(peer) ?? { day, today: [] }
     for (let passed = Math.min(day - account.day, DAYS_KEPT); passed > 0; passed--) {
       account.past = totalsOf(account).slice(0, DAYS_KEPT - 1)

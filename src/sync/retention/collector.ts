@@ -1,4 +1,4 @@
-import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, NS_PER_MS, nsToMs } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { FeedRetention } from '../../store/feed/retention.ts'
@@ -48,7 +48,7 @@ export class Collector {
     const horizon = horizonOf(this.#context.store.horizons(), EVERYTHING)
     return {
       ...{ collected: this.#collected, lastError: this.#lastError },
-      ...(horizon > 0n && { keptSinceMs: Number(horizon / NS_PER_MS) }),
+      ...(horizon > 0n && { keptSinceMs: nsToMs(horizon) }),
     }
   }
 

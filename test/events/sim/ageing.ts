@@ -1,5 +1,6 @@
+import { wallMs } from '../../../src/core/env.ts'
 import { SkerryError } from '../../../src/core/errors.ts'
-import { keyAt, wallMs } from '../../../src/events/log/key.ts'
+import { keyAt } from '../../../src/events/log/key.ts'
 import { VirtualEnv } from './env.ts'
 import { SimNetwork } from './network.ts'
 import { SimNode, type SimNodeOptions } from './node.ts'

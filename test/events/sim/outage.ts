@@ -1,5 +1,6 @@
+import { wallMs } from '../../../src/core/env.ts'
 import { sleep } from '../../../src/core/sleep.ts'
-import { keyAt, wallMs } from '../../../src/events/log/key.ts'
+import { keyAt } from '../../../src/events/log/key.ts'
 import type { StoredEvent } from '../../../src/events/reading/reader.ts'
 import { VirtualEnv } from './env.ts'
 import { SimNetwork } from './network.ts'

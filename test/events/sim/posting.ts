@@ -1,10 +1,11 @@
+import { wallMs } from '../../../src/core/env.ts'
 import type { Worker } from '../../../src/cluster/work/worker.ts'
 import { SkerryError } from '../../../src/core/errors.ts'
 import { type Message, ResponseError, ResponseTimeout } from '../../../src/core/receiver.ts'
 import { sleep } from '../../../src/core/sleep.ts'
 import type { Coordinator } from '../../../src/events/coordinator.ts'
 import { notesName, type RunId, runName } from '../../../src/events/consumers/runs.ts'
-import { keyAt, wallMs } from '../../../src/events/log/key.ts'
+import { keyAt } from '../../../src/events/log/key.ts'
 import { ConsumerScenario, type Machine, PACE, type Reading } from './consumer-scenario.ts'
 import type { Running } from './node.ts'
 

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { type Env, wallMs } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { FileCopy } from './catalog.ts'
 import { findEarliest } from './earliest.ts'
@@ -55,7 +55,7 @@ export class FileQueue {
   }
 
   /** Sends a file, if the node has it and the bucket does not. */
-  add(file: string, sinceMs = this.#nowMs): void {
+  add(file: string, sinceMs = wallMs(this.#parts.env)): void {
     if (this.#due.has(file) || this.#stored?.has(this.#parts.alias(file))) return
     this.#due.set(file, sinceMs)
     this.#sendNext()
@@ -94,10 +94,6 @@ export class FileQueue {
     return aliases
   }
 
-  get #nowMs(): number {
-    return Number(this.#parts.env.now() / NS_PER_MS)
-  }
-
   #sendNext(): void {
     for (const [file, sinceMs] of this.#stored ? this.#due : []) {
       if (this.#sending.size === PARALLEL_FILES) return
@@ -125,7 +121,7 @@ export class FileQueue {
     const alias = this.#parts.alias(file)
     const bytes = this.#stored!.has(alias) ? undefined : await source.open(file)
     if (bytes === undefined) return
-    await send(nameFile(alias, this.#nowMs), bytes)
+    await send(nameFile(alias, wallMs(this.#parts.env)), bytes)
     this.#stored!.add(alias)
   }
 }

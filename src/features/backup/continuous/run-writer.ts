@@ -1,5 +1,5 @@
 import { Deferred } from '../../../core/deferred.ts'
-import { type Env, NS_PER_MS, randomId } from '../../../core/env.ts'
+import { type Env, randomId, wallMs } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import { sleep } from '../../../core/sleep.ts'
 import { backoffSpanMs } from '../../../core/backoff.ts'
@@ -126,7 +126,7 @@ export class RunWriter {
     this.#host = host
     this.#lineage = stored ?? { fileKey: randomId(env) + randomId(env), runs: {} }
     this.#alias = createFileAlias(env, this.#lineage, recipients)
-    this.#id = names.createRunId(env, Object.keys(this.#lineage.runs), this.#nowMs)
+    this.#id = names.createRunId(env, Object.keys(this.#lineage.runs), wallMs(this.#parts.env))
     this.#unprotectedSinceMs = sinceMs
     this.#continues = continues
     this.#bucket = host.retries.wrap(parts.bucket, this.#abort.signal)
@@ -207,15 +207,11 @@ export class RunWriter {
     this.#announced.reject(new Error('the run has ended'))
   }
 
-  get #nowMs(): number {
-    return Number(this.#parts.env.now() / NS_PER_MS)
-  }
-
   get #baseDueInMs(): number {
     const lastMs = this.lastBaseMs
     // Without the last check, a clock that is set back would postpone the base by as much.
-    if (this.#requested || lastMs === undefined || lastMs > this.#nowMs) return 0
-    return Math.max(0, this.#parts.scheduleBase(lastMs) - this.#nowMs)
+    if (this.#requested || lastMs === undefined || lastMs > wallMs(this.#parts.env)) return 0
+    return Math.max(0, this.#parts.scheduleBase(lastMs) - wallMs(this.#parts.env))
   }
 
   #createLog(): SegmentLog {
@@ -263,7 +259,7 @@ export class RunWriter {
     const taking = (this.#taking = isBaseDue ? this.#requested : undefined)
     if (isBaseDue) this.#requested = undefined
     // Retention relies on this: a file that is not listed below is sent later.
-    const startMs = this.#nowMs
+    const startMs = wallMs(this.#parts.env)
     try {
       const { runs, aliases } = await this.#check()
       if (isBaseDue) {
@@ -306,7 +302,7 @@ export class RunWriter {
     const { recipients = [], crc32 } = this.#parts
     const { bucket } = this.#catalog
     const from = (this.log ??= this.#createLog()).length
-    const name = names.nameBase(this.#id, from, this.#nowMs)
+    const name = names.nameBase(this.#id, from, wallMs(this.#parts.env))
     const decided = this.#parts.readDecided()
     let records = 0
     let damaged = 0
@@ -350,7 +346,7 @@ export class RunWriter {
     }
     const runs = await this.#listRuns()
     await this.#remove(() =>
-      removeExpired(this.#catalog, runs, this.#nowMs - this.#parts.keepForMs),
+      removeExpired(this.#catalog, runs, wallMs(this.#parts.env) - this.#parts.keepForMs),
     )
   }
 

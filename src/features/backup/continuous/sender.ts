@@ -1,5 +1,5 @@
 import { Deferred } from '../../../core/deferred.ts'
-import { type CancelTimer, NS_PER_MS } from '../../../core/env.ts'
+import { type CancelTimer, wallMs } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import { type Changes, MAX_CHANGED_BYTES, type Positions } from '../../../store/backup/changes.ts'
 import type { LogEnd, Manifest } from './catalog.ts'
@@ -77,13 +77,13 @@ export class Sender {
     })
     // If the data has changed since the stop, then a release or a start without this backup has written to it.
     const changedMs = this.#findContinued() ? undefined : mark.stop?.atMs
-    this.#sinceMs = findEarliest(mark.behindSinceMs, changedMs, this.#nowMs)
+    this.#sinceMs = findEarliest(mark.behindSinceMs, changedMs, wallMs(this.#parts.env))
   }
 
   /** The age of the oldest acknowledged write or file that a restore would lack; 0 if there is none. */
   get behindMs(): number {
     const sinceMs = this.#behindSinceMs
-    return sinceMs === undefined ? 0 : Math.max(1, this.#nowMs - sinceMs)
+    return sinceMs === undefined ? 0 : Math.max(1, wallMs(this.#parts.env) - sinceMs)
   }
 
   get failure(): Failure | undefined {
@@ -107,7 +107,7 @@ export class Sender {
 
   /** Sends the users if they have changed. */
   sendUsers(): void {
-    if (this.#run?.log) this.#cut(this.#run.log, { sinceMs: this.#nowMs })
+    if (this.#run?.log) this.#cut(this.#run.log, { sinceMs: wallMs(this.#parts.env) })
   }
 
   /** Takes a base that begins after this call. */
@@ -140,7 +140,7 @@ export class Sender {
     const isComplete = this.#drained && changes.bytes === 0 && !changes.areIncomplete
     const end = isComplete ? this.#run?.end : undefined
     const state = this.#describeState(changes.positions)
-    const stop = end && { stop: { end, atMs: this.#nowMs, state } }
+    const stop = end && { stop: { end, atMs: wallMs(this.#parts.env), state } }
     this.#parts.saveMark({ behindSinceMs: this.#behindSinceMs, ...stop })
     this.abandon()
   }
@@ -151,10 +151,6 @@ export class Sender {
     this.#abort.abort()
     this.#cancelCut?.()
     this.#run?.stop()
-  }
-
-  get #nowMs(): number {
-    return Number(this.#parts.env.now() / NS_PER_MS)
   }
 
   get #behindSinceMs(): number | undefined {
@@ -176,7 +172,7 @@ export class Sender {
 
   #beginRun(continues?: LogEnd): void {
     const { store, changes } = this.#parts
-    const sinceMs = (this.#sinceMs = this.#behindSinceMs ?? this.#nowMs)
+    const sinceMs = (this.#sinceMs = this.#behindSinceMs ?? wallMs(this.#parts.env))
     this.#run?.stop()
     this.#run = undefined
     if (!continues) changes.clear()
@@ -243,7 +239,7 @@ export class Sender {
     const segment = log.append({
       bytes,
       sinceMs: findEarliest(sinceMs, changes.sinceMs),
-      lastCommitMs: hasWrite ? lastCommitMs : this.#nowMs,
+      lastCommitMs: hasWrite ? lastCommitMs : wallMs(this.#parts.env),
       changes: changes.take(databases),
       users: this.#parts.readUsers(isEndOfBase),
     })

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { sleep } from '../../../core/sleep.ts'
@@ -70,17 +70,17 @@ export class ContinuousBackup {
     this.#findingsLog = new FindingsLog(context.options.logger)
     if (tokenFile && options.withUsers !== false) this.#users = new ChangedUsers(tokenFile)
     this.#withinMs = durationMs(options.within ?? DEFAULT_WITHIN)
-    this.#openedMs = this.#nowMs
+    this.#openedMs = wallMs(this.#context.env)
   }
 
   /** The age of the oldest acknowledged write or file that a restore would lack; 0 if there is none. */
   get behindMs(): number {
-    return this.#sender?.behindMs ?? Math.max(1, this.#nowMs - this.#openedMs)
+    return this.#sender?.behindMs ?? Math.max(1, wallMs(this.#context.env) - this.#openedMs)
   }
 
   /** The age of the last base. Without one, the time since the node's start. */
   get ageMs(): number {
-    return Math.max(0, this.#nowMs - this.#lastBaseMs)
+    return Math.max(0, wallMs(this.#context.env) - this.#lastBaseMs)
   }
 
   get everyMs(): number {
@@ -173,10 +173,6 @@ export class ContinuousBackup {
       this.#bucket.close()
       unlock?.()
     }
-  }
-
-  get #nowMs(): number {
-    return Number(this.#context.env.now() / NS_PER_MS)
   }
 
   get #lastBaseMs(): number {

@@ -1,5 +1,5 @@
 import { Gauge } from 'prom-client'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import type { LastBackup } from './last-backup.ts'
 import type { Backups } from './open-backups.ts'
@@ -12,7 +12,7 @@ export function addBackupMetrics(
   const scheduled = schedule ?? continuous
   const measureRecordedAge = async () => {
     await last.refresh()
-    return last.ms && Math.max(0, Number(context.env.now() / NS_PER_MS) - last.ms)
+    return last.ms && Math.max(0, wallMs(context.env) - last.ms)
   }
   const gauge = (name: string, help: string, measureMs: () => Promise<number | undefined>) =>
     new Gauge({

@@ -1,5 +1,5 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { sleep } from '../../../core/sleep.ts'
@@ -67,13 +67,13 @@ export class BackupSchedule {
   }
 
   get everyMs(): number {
-    return measureInterval(this.#timetable, this.#last?.startedMs ?? this.#nowMs)
+    return measureInterval(this.#timetable, this.#last?.startedMs ?? wallMs(this.#context.env))
   }
 
   /** The age of the last backup. Without one, the time since the node's start. */
   get ageMs(): number {
     if (!this.#last) return this.#context.env.monotonicMs() - this.#openedMs
-    return Math.max(0, this.#nowMs - this.#last.startedMs)
+    return Math.max(0, wallMs(this.#context.env) - this.#last.startedMs)
   }
 
   get findings(): Finding[] {
@@ -85,10 +85,6 @@ export class BackupSchedule {
       failure: this.#failure?.cause,
       overdueAgeMs: this.ageMs > limitMs ? this.ageMs : undefined,
     })
-  }
-
-  get #nowMs(): number {
-    return Number(this.#context.env.now() / NS_PER_MS)
   }
 
   /** @param witnesses hears the manifests, which may show decisions that the node has lost */
@@ -170,8 +166,8 @@ export class BackupSchedule {
 
   get #dueInMs(): number {
     // Without this, a clock that is set back would postpone the backup by as much.
-    if (!this.#last || this.#last.startedMs > this.#nowMs) return 0
-    return Math.max(0, this.#timetable(this.#last.startedMs) - this.#nowMs)
+    if (!this.#last || this.#last.startedMs > wallMs(this.#context.env)) return 0
+    return Math.max(0, this.#timetable(this.#last.startedMs) - wallMs(this.#context.env))
   }
 
   async #takeIfDue(signal: AbortSignal): Promise<void> {
@@ -191,11 +187,11 @@ export class BackupSchedule {
   get #lacksKey(): boolean {
     const { store, env } = this.#context
     const { madeMs = 0 } = new StoreKeys(store, env)
-    return madeMs > this.#last!.startedMs && madeMs <= this.#nowMs
+    return madeMs > this.#last!.startedMs && madeMs <= wallMs(this.#context.env)
   }
 
   #scan(): Promise<Taken | undefined> {
-    return (this.#scanning = this.#series.scan(this.#nowMs))
+    return (this.#scanning = this.#series.scan(wallMs(this.#context.env)))
   }
 
   async #take(signal: AbortSignal): Promise<Written> {
@@ -204,7 +200,10 @@ export class BackupSchedule {
     // The new backup would hide that the others are gone.
     await this.#missing.check()
     signal.throwIfAborted()
-    const written = await this.#series.add(untilAborted(this.#source(), signal), this.#nowMs)
+    const written = await this.#series.add(
+      untilAborted(this.#source(), signal),
+      wallMs(this.#context.env),
+    )
     this.#last = written
     recordBackup(this.#context)
     this.#missing.found(written.folder)

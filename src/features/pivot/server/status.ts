@@ -1,5 +1,5 @@
 import { httpUrl } from '../../../core/address.ts'
-import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { type Env, nsToMs } from '../../../core/env.ts'
 import { STATUS_PATH } from '../../../core/path.ts'
 import { State } from '../../../state/state.ts'
 import { LocalStore } from '../../../store/local.ts'
@@ -13,7 +13,7 @@ import type { SyncStatus } from '../../../sync/status.ts'
 /** Formats nanoseconds as RFC 3339; null for 0. */
 export function timeText(nanoseconds: bigint): string | null {
   if (nanoseconds === 0n) return null
-  return new Date(Number(nanoseconds / NS_PER_MS)).toISOString()
+  return new Date(nsToMs(nanoseconds)).toISOString()
 }
 
 export function nodesJson({ nodes }: Status): string {

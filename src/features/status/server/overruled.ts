@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../../../core/env.ts'
+import { nsToMs } from '../../../core/env.ts'
 import { lastWriteIn } from '../../../core/merge/merge.ts'
 import type { Conflict } from '../../../sync/options.ts'
 
@@ -31,8 +31,8 @@ export class Overruled {
     const [lost, won] = [lastWriteIn(loser, members?.[0]), lastWriteIn(winner, members?.[0])]
     const version = {
       path: loser.path,
-      writtenMs: Number(lost.stamp / NS_PER_MS),
-      overruledByMs: Number(won.stamp / NS_PER_MS),
+      writtenMs: nsToMs(lost.stamp),
+      overruledByMs: nsToMs(won.stamp),
       by: lost.author.by,
       overruledBy: won.author.by,
       members,

@@ -1,5 +1,5 @@
 import { foldedName } from '../../../core/author.ts'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { diagnoseRevoked, diagnoseUsers } from '../findings.ts'
@@ -75,7 +75,7 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
     },
     diagnose: () => ({
       findings: [
-        ...diagnoseUsers(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
+        ...diagnoseUsers(store.nodeId, status(), wallMs(env)),
         ...diagnoseRevoked(store.nodeId, lists.revoked),
       ],
     }),

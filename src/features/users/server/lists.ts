@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import { PeriodicTask } from '../../../core/periodic-task.ts'
 import { httpUrl } from '../../../core/address.ts'
 import { isLoopback } from '../../../server/access/host.ts'
@@ -165,7 +165,7 @@ export class Lists {
     const { followers } = this.#handout!
     if (this.#receiver === undefined) return { followers }
     const { isCurrent: current, fault } = this.#receiver
-    const asOfMs = current ? Number(this.#context.env.now() / NS_PER_MS) : this.#stored!.asOfMs
+    const asOfMs = current ? wallMs(this.#context.env) : this.#stored!.asOfMs
     return { followers, list: { place: this.people.place, asOfMs, current, fault } }
   }
 

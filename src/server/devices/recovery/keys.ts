@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
-import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { type Env, wallMs } from '../../../core/env.ts'
 import { jsonRecord, readJson } from '../../../store/decisions.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { MetadataRecord, Store } from '../../../store/store.ts'
@@ -43,13 +43,13 @@ export class StoreKeys {
 
   /** True for a store that began empty a short time ago, and so can't verify the signatures of one that it replaces. */
   get isNewStore(): boolean {
-    return this.#nowMs < (this.#read<number>(RECORD.newStoreUntil) ?? 0)
+    return wallMs(this.#env) < (this.#read<number>(RECORD.newStoreUntil) ?? 0)
   }
 
   async makeFirst(): Promise<void> {
     if (this.#keys.length > 0) return
     const beganEmpty = this.#store.lastStampAtStart === 0n
-    const until = jsonRecord(RECORD.newStoreUntil, this.#nowMs + NEW_STORE_MS)
+    const until = jsonRecord(RECORD.newStoreUntil, wallMs(this.#env) + NEW_STORE_MS)
     // Another server of the store may be first.
     await this.#store.changeNotes(() =>
       this.#keys.length > 0 ? [] : [this.#withNewKey(), ...(beganEmpty ? [until] : [])],
@@ -100,17 +100,13 @@ export class StoreKeys {
     return this.#read<Key[]>(RECORD.decisionKeys) ?? []
   }
 
-  get #nowMs(): number {
-    return Number(this.#env.now() / NS_PER_MS)
-  }
-
   #read<T>(name: string): T | undefined {
     return readJson<T>((each) => this.#store.noteNow(each), name)
   }
 
   #withNewKey(): MetadataRecord {
     const makeSecret = () => randomBytes(KEY_BYTES).toString('base64url')
-    const key: Key = { signing: makeSecret(), sealing: makeSecret(), madeMs: this.#nowMs }
+    const key: Key = { signing: makeSecret(), sealing: makeSecret(), madeMs: wallMs(this.#env) }
     return jsonRecord(RECORD.decisionKeys, [key, ...this.#keys].slice(0, KEYS_KEPT))
   }
 }

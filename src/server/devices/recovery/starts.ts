@@ -1,5 +1,5 @@
 import { pack, unpack } from '../../../core/codec.ts'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { NS_PER_MS, nsToMs } from '../../../core/env.ts'
 import { recoveredIn, START_ID_DIGITS, versionIn } from '../../../core/merge/merge.ts'
 import { type NodePosition, STARTS_KEPT } from '../../../core/protocol/recovery.ts'
 import { readMetadata } from '../../../store/reading.ts'
@@ -130,7 +130,7 @@ export class Starts {
   get lineage(): Lineage {
     const { id } = this.current
     const earlier = this.#starts.slice(0, -1).map((start) => start.id)
-    return { earlier, current: id, atMs: Number(this.#store.time() / NS_PER_MS) }
+    return { earlier, current: id, atMs: nsToMs(this.#store.time()) }
   }
 
   /** Stores the starts, now and from now on. */
@@ -204,8 +204,8 @@ export class Starts {
     return {
       id: store.run.slice(0, START_ID_DIGITS),
       seq: store.seq,
-      atMs: Number(store.time() / NS_PER_MS),
-      lastWriteMs: Number(lastWrite / NS_PER_MS),
+      atMs: nsToMs(store.time()),
+      lastWriteMs: nsToMs(lastWrite),
     }
   }
 }

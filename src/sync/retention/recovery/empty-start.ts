@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '../../../core/env.ts'
+import { nsToMs } from '../../../core/env.ts'
 import { pack, unpack } from '../../../core/codec.ts'
 import { RECORD } from '../../../store/records.ts'
 import { HIGH_WATERMARK } from '../../../store/store.ts'
@@ -50,7 +50,7 @@ export class EmptyStart implements SyncExtension {
     // A node that is back on its own disk has met the follower before.
     if (!features.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return
     if (this.#saved !== undefined) return
-    await this.#save({ peer, noticedMs: Number(store.time() / NS_PER_MS), isAccepted: false })
+    await this.#save({ peer, noticedMs: nsToMs(store.time()), isAccepted: false })
     emit({ type: 'began-empty', peer })
   }
 

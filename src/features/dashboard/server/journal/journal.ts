@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS, randomId } from '../../../../core/env.ts'
+import { type Env, randomId, wallMs } from '../../../../core/env.ts'
 import { type FleetStatus, overviewOf } from '../../../status/overview.ts'
 import { PeriodicTask } from '../../../../core/periodic-task.ts'
 import type { Inspector } from '../inspector.ts'
@@ -59,7 +59,7 @@ export class Journal {
   }
 
   get nowMs(): number {
-    return Number(this.#options.env.now() / NS_PER_MS)
+    return wallMs(this.#options.env)
   }
 
   start(): void {

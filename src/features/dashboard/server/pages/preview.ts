@@ -1,5 +1,5 @@
 import { type Entry, timestampOf } from '../../../../core/entry.ts'
-import { NS_PER_MS } from '../../../../core/env.ts'
+import { nsToMs } from '../../../../core/env.ts'
 import type { Viewer } from '../../../../state/reads/history-reader.ts'
 import type { Inspector } from '../inspector.ts'
 import { MAX_VALUE_CHARACTERS } from '../journal/conflicts.ts'
@@ -9,7 +9,7 @@ import type { Matcher } from './matcher.ts'
 const MAX_TEXT_CHARACTERS = 1000
 
 export function msOf(timestamp: bigint): number {
-  return Number(timestamp / NS_PER_MS)
+  return nsToMs(timestamp)
 }
 
 /** Truncates a value for a list. A truncated value also gets an excerpt around the search match. */

@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { NS_PER_MS } from '../../../../core/env.ts'
+import { wallMs } from '../../../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
 import type { NodeContext } from '../../../../server/feature.ts'
 import { warnOperator } from '../../../../server/log.ts'
@@ -48,7 +48,7 @@ export class ManagedFile {
   }
 
   get nowMs(): number {
-    return Number(this.#context.env.now() / NS_PER_MS)
+    return wallMs(this.#context.env)
   }
 
   get passwordCost(): PasswordCost | undefined {
