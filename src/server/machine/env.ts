@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
-import { type Env, NS_PER_MS, nsToMs, type Uptime, wallMs } from '../../core/env.ts'
+import { type Env, NS_PER_MS, nsToMs, type Uptime } from '../../core/env.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { containRejection, newAsyncScope } from './async-context.ts'
 import { newCallTracker } from './call-tracker.ts'
