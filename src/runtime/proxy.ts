@@ -35,7 +35,7 @@ export function proxyAgent(url: URL): Promise<Agent> | undefined {
   // Many proxies open tunnels only to port 443, so plain HTTP asks for none.
   const isTunnel = url.protocol !== 'http:'
   const name = `${isTunnel} ${proxy}`
-  return agents.get(name) ?? agents.set(name, createAgent(proxy, isTunnel)).get(name)
+  return agents.getOrInsertComputed(name, () => createAgent(proxy, isTunnel))
 }
 
 /** Returns a remark for the message of a failed connection, with a blank before it. Empty if no proxy is set for it. */

@@ -41,8 +41,7 @@ export class Crossings {
     const { message } = decodeFrame(frame)
     if (!('entries' in message)) return
     const link = [from, to].sort().join('–')
-    const versions = this.#links.get(link) ?? new Map<string, number>()
-    this.#links.set(link, versions)
+    const versions = this.#links.getOrInsert(link, new Map())
     for (const entry of message.entries) {
       const print = fingerprint(entry, sha256)
       const opposite = this.#last.get(`${to} ${from} ${entry.path}`)

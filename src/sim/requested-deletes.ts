@@ -13,8 +13,7 @@ export class RequestedDeletes {
 
   /** Records a client's request to delete a path. */
   delete(node: string, path: string): void {
-    let deletes = this.#deletes.get(node)
-    if (deletes === undefined) this.#deletes.set(node, (deletes = new Map<string, number>()))
+    const deletes = this.#deletes.getOrInsert(node, new Map())
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 

@@ -211,7 +211,7 @@ class RolloutRun {
     const { version, nodes } = rollout
     this.#lastAnswer = rollout
     if (version === undefined) return
-    if (!this.#shownMs.has(version)) this.#shownMs.set(version, this.#world.nowMs)
+    this.#shownMs.getOrInsert(version, this.#world.nowMs)
     for (const shop of this.#trials.get(version) ?? []) {
       if (this.#applied.has(`${shop} ${version}`)) continue
       this.#world.fail('rollout-trial', `version ${version} went to all before ${shop} applied it`)

@@ -285,7 +285,7 @@ export class RegistryState implements StateVerbs {
     rights: readonly Right[],
   ): number[] | 'closed' {
     if (!this.#recovering) return 'closed'
-    if (!this.#sessions.has(session)) this.#sessions.set(session, { worker, beat: 0 })
+    this.#sessions.getOrInsert(session, { worker, beat: 0 })
     const kept: number[] = []
     for (const { slot, epoch } of rights) {
       this.data.epoch = Math.max(this.data.epoch, epoch)

@@ -19,9 +19,7 @@ export class ProgressCopies {
   }
 
   open(name: string): ProgressCopy {
-    const copy = this.#open.get(name) ?? new ProgressCopy(this.#host, name)
-    this.#open.set(name, copy)
-    return copy
+    return this.#open.getOrInsertComputed(name, () => new ProgressCopy(this.#host, name))
   }
 
   /**

@@ -171,10 +171,7 @@ export class Comparison {
     for (const [id, summary] of summaries) {
       if (!summary?.every(([part]) => part.length === length && part.startsWith(prefix))) return
       for (const digest of summary) {
-        parts.set(
-          digest[0],
-          (parts.get(digest[0]) ?? new Map<string, PrefixDigest>()).set(id, digest),
-        )
+        parts.getOrInsert(digest[0], new Map()).set(id, digest)
       }
     }
     return parts

@@ -106,7 +106,7 @@ export class Attachments {
     const byPath = new Map<string, Set<string>>()
     for (const fact of ledger.open.values())
       if (fact.kind === 'claim' && fact.owner === owner)
-        byPath.set(fact.path!, (byPath.get(fact.path!) ?? new Set<string>()).add(fact.file))
+        byPath.getOrInsert(fact.path!, new Set()).add(fact.file)
     const files = new Set<string>()
     const slice = new TimeSlice(env)
     for (const [path, claimed] of byPath) {

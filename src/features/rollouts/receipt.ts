@@ -34,7 +34,7 @@ export function versionIdOf(entry: Entry, hash: Hash): string {
  */
 export function versionOf(entry: Entry, hash: Hash, named?: Applied['version']): SettingVersion {
   const timestamp = String(timestampOf(entry))
-  const label = labels.get(entry) ?? labels.set(entry, labelOf(entry) ?? timestamp).get(entry)!
+  const label = labels.getOrInsertComputed(entry, () => labelOf(entry) ?? timestamp)
   const name = oneLine(label, MAX_VERSION_CHARACTERS)
   if (named !== undefined && ![name, timestamp, label].includes(String(named))) {
     return { id: '', name: oneLine(String(named), MAX_VERSION_CHARACTERS) }

@@ -168,7 +168,7 @@ export class Scheduler {
     const isMissing = isExpected && (await store.read(pattern)) === undefined
     const nowMs = env.monotonicMs()
     if (!isMissing) this.#missedMs.delete(pattern)
-    else if (!this.#missedMs.has(pattern)) this.#missedMs.set(pattern, nowMs)
+    else this.#missedMs.getOrInsert(pattern, nowMs)
     return nowMs - (this.#missedMs.get(pattern) ?? nowMs)
   }
 

@@ -91,7 +91,7 @@ export class Imports {
     await new TimeSlice(this.#env).each(parts, ({ name, value }) => {
       const id = name.slice(0, name.lastIndexOf(' '))
       const entries = readTuple(unpack(value), 'import').map(readEntry)
-      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
+      all.getOrInsert(id, new Map()).set(name, entries)
     })
     return all
   }

@@ -62,9 +62,7 @@ export function logFailure(logger: Logger, failure: SkerryError, asked: object):
   if (code === 'SKERRY_INTERNAL')
     return logger.error({ err: failure, ...asked }, 'a request failed')
   if (status < 500) return
-  let byCode = refusals.get(logger)
-  if (byCode === undefined)
-    refusals.set(logger, (byCode = new Map<string, { loggedMs: number; more: number }>()))
+  const byCode = refusals.getOrInsert(logger, new Map())
   const last = byCode.get(code)
   const nowMs = performance.now()
   if (last !== undefined && nowMs - last.loggedMs < LOG_INTERVAL_MS) {

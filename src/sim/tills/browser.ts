@@ -115,10 +115,8 @@ export class Browser {
   }
 
   #listenersOf(tab: Process, type: string): Set<PageListener> {
-    const byType = this.#listeners.get(tab) ?? new Map<string, Set<PageListener>>()
-    this.#listeners.set(tab, byType)
-    if (!byType.has(type)) byType.set(type, new Set())
-    return byType.get(type)!
+    const byType = this.#listeners.getOrInsert(tab, new Map())
+    return byType.getOrInsert(type, new Set())
   }
 
   #openChannel(name: string, tab: Process): Broadcast {

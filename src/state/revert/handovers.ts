@@ -37,7 +37,7 @@ export class Handovers {
 
   groups(): PathGroups {
     const groups = new Map<string, string[]>()
-    const groupOf = (path: string) => groups.get(path) ?? groups.set(path, [path]).get(path)!
+    const groupOf = (path: string) => groups.getOrInsertComputed(path, () => [path])
     // Both directions are needed, since duplicates from other nodes give a value several holders.
     for (const [side, otherSide] of [
       [this.#freed, this.#taken],

@@ -9,7 +9,7 @@ export function writersByPath(writers: readonly WritingPeer[]): (path: string) =
     const byPath = new Map<string, Overwrite[]>()
     for (const row of peer.overwrites ?? []) {
       if (isGlob(row.path)) globs.push(row)
-      else byPath.set(row.path, [...(byPath.get(row.path) ?? []), row])
+      else byPath.getOrInsert(row.path, []).push(row)
     }
     return { peer, globs, byPath }
   })

@@ -40,7 +40,7 @@ function listFields(value: unknown): string[] {
 function indexKeys(keys: readonly (readonly string[])[]): Holders {
   const holders: Holders = new Map()
   keys.forEach((own, at) => {
-    for (const key of own) holders.set(key, (holders.get(key) ?? new Set<number>()).add(at))
+    for (const key of own) holders.getOrInsert(key, new Set()).add(at)
   })
   return holders
 }

@@ -58,8 +58,7 @@ export class Turn {
   }
 
   #join(pattern: string): void {
-    const queue = this.#queues.get(pattern) ?? []
-    this.#queues.set(pattern, queue)
+    const queue = this.#queues.getOrInsert(pattern, [])
     let grant!: () => void
     let giveUp!: (error: Error) => void
     const granted = new Promise<void>((resolve, reject) => {

@@ -147,7 +147,7 @@ function losesHidden(stored: unknown[], shown: unknown[], written: unknown[]): b
       const mask = readField(shown[at], field)
       if (isObject(mask)) return true
       const key = JSON.stringify(field)
-      masks.set(key, (masks.get(key) ?? new Set([undefined])).add(JSON.stringify(mask)))
+      masks.getOrInsertComputed(key, () => new Set([undefined])).add(JSON.stringify(mask))
     }
   }
   return [...masks].some(([key, values]) => {

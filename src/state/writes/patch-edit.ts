@@ -95,7 +95,7 @@ function editOf(pointers: readonly string[][]): Edit | undefined {
   const inner = new Map<string, string[][]>()
   for (const [name, ...rest] of pointers) {
     if (name === undefined) return undefined
-    if (!inner.get(name)?.push(rest)) inner.set(name, [rest])
+    inner.getOrInsert(name, []).push(rest)
   }
   return new Map(Array.from(inner, ([name, rests]) => [name, editOf(rests)]))
 }

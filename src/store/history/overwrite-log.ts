@@ -29,8 +29,7 @@ export function overwriteOps(added: readonly Overwrite[], context: LogContext): 
   const records = new Map<string, Overwrite[]>()
   for (const row of added) {
     const key = metadataKey(RECORD.overwrites + context.hash(row.path).slice(0, 2))
-    if (!records.has(key)) records.set(key, [])
-    records.get(key)!.push(row)
+    records.getOrInsert(key, []).push(row)
   }
   return [...records].map(([key, rows]) => {
     const all = [...rowsIn(context.note(key)), ...rows]

@@ -114,8 +114,7 @@ function byKey(totals: readonly DayTotals[]): PeerTraffic['keys'] {
   const keys = new Map<string, number[]>()
   for (const [day, counts] of totals.entries()) {
     for (const [key, bytes] of counts) {
-      if (!keys.has(key)) keys.set(key, Array<number>(totals.length).fill(0))
-      keys.get(key)![day] = bytes
+      keys.getOrInsertComputed(key, () => Array<number>(totals.length).fill(0))[day] = bytes
     }
   }
   return [...keys].map(([key, days]) => ({ key, days }))

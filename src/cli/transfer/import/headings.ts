@@ -25,7 +25,7 @@ export async function matchedHeadings(
     const added = comparison?.changed.filter(({ names, was }) => names.length === 1 && !was)
     const isNew = new Set(added?.map(({ names }) => names[0]))
     for (const name of isObject(record.data) ? fieldsIn(record.data).keys() : []) {
-      if (!headings.has(name)) headings.set(name, record.line)
+      headings.getOrInsert(name, record.line)
       if (comparison && !isNew.has(name)) stored.add(name)
     }
     for (const [name] of comparison?.removed ?? []) if (name !== undefined) stored.add(name)
@@ -37,8 +37,7 @@ export async function matchedHeadings(
     if ([...headings.keys()].every((heading) => known.has(plainName(heading)))) break
   }
   const byPlainName = new Map<string, string[]>()
-  for (const name of stored)
-    byPlainName.set(plainName(name), [...(byPlainName.get(plainName(name)) ?? []), name])
+  for (const name of stored) byPlainName.getOrInsert(plainName(name), []).push(name)
   const matched = new Map<string, string>()
   for (const [heading, line] of headings) {
     const fields = stored.has(heading) ? [] : (byPlainName.get(plainName(heading)) ?? [])

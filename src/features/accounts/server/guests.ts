@@ -75,9 +75,9 @@ function sharingRuns(linkGuest: OnLink): OnLink {
   const running = new Map<string, Promise<void>>()
   return (link) => {
     const key = `${link.anonymousUser.user.id} ${link.newUser.user.id}`
-    const run = running.get(key) ?? linkGuest(link).finally(() => running.delete(key))
-    running.set(key, run)
-    return run
+    return running.getOrInsertComputed(key, () =>
+      linkGuest(link).finally(() => running.delete(key)),
+    )
   }
 }
 

@@ -79,9 +79,7 @@ export class Shares {
   }
 
   #measure(row: Row): number {
-    const size = this.#sizes.get(row) ?? sizeOf(row)
-    this.#sizes.set(row, size)
-    return size
+    return this.#sizes.getOrInsertComputed(row, () => sizeOf(row))
   }
 }
 

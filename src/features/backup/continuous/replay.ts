@@ -150,8 +150,7 @@ async function applySegments(
       const [changeSet, users] = content as SegmentContent
       lastUsers = users ?? lastUsers
       for (const [part, changes] of changeSet) {
-        const values = merged.get(part) ?? new Map<Change[0], Change[1]>()
-        merged.set(part, values)
+        const values = merged.getOrInsert(part, new Map())
         for (const [key, value] of changes) {
           values.set(key, value)
           bytes += key.length + (value?.length ?? 0)

@@ -67,7 +67,7 @@ function findSurplus(runs: readonly Run[]): Set<Run> {
     const hasOneBase = chain.flatMap(({ bases }) => bases).length === 1
     if (lengthMs < 0 || lengthMs >= HOUR_MS || !hasOneBase || chain.includes(runs.at(-1)!)) continue
     const key = `${header.epoch} ${Math.floor(startMs / DAY_MS)}`
-    shortChains.set(key, [...(shortChains.get(key) ?? []), chain])
+    shortChains.getOrInsert(key, []).push(chain)
   }
   return new Set(
     [...shortChains.values()].flatMap((all) => all.slice(1, -SHORT_CHAINS_KEPT).flat()),

@@ -180,8 +180,7 @@ function readElements(xml: Uint8Array | undefined): Map<string, string[]> {
     ontext: (piece: string) => void (text += piece),
     onclosetag() {
       const name = open.slice(-2).join('/')
-      if (!texts.has(name)) texts.set(name, [])
-      texts.get(name)!.push(text)
+      texts.getOrInsert(name, []).push(text)
       open.pop()
     },
   }

@@ -89,9 +89,9 @@ export class Dashboard {
   part(file: string): Part {
     const bytes = this.#files.get(file)
     if (bytes === undefined) throw skerryError('NOT_FOUND', file)
-    const found = this.#parts.get(file) ?? part(TYPES[extname(file)]!, bytes.toString())
-    this.#parts.set(file, found)
-    return found
+    return this.#parts.getOrInsertComputed(file, () =>
+      part(TYPES[extname(file)]!, bytes.toString()),
+    )
   }
 }
 

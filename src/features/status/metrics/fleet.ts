@@ -113,10 +113,10 @@ export function addFleetMetrics(registry: Registry, status: () => NodeStatus): v
   for (const { read, ...about } of GAUGES) {
     const collect = (): void => {
       const now = status()
-      if (!verdicts.has(now)) verdicts.set(now, verdictOf(now, String))
+      const verdict = verdicts.getOrInsertComputed(now, () => verdictOf(now, String))
       gauge.reset()
       // Of two values with the same labels, the worse one is set last.
-      for (const series of worstOf(read(now, verdicts.get(now)!)).reverse()) gauge.set(...series)
+      for (const series of worstOf(read(now, verdict)).reverse()) gauge.set(...series)
     }
     const gauge = new Gauge({ ...about, registers: [registry], collect })
   }

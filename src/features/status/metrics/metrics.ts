@@ -308,7 +308,6 @@ function redactedMetrics(metrics: string, principal: Principal): string {
   return metrics.replace(PATH_LABEL, (label) => {
     const path = JSON.parse(label) as string
     if (path === APP_PATH || principal.may('read', path)) return label
-    if (!numbers.has(path)) numbers.set(path, numbers.size + 1)
-    return `"(hidden ${numbers.get(path)})"`
+    return `"(hidden ${numbers.getOrInsert(path, numbers.size + 1)})"`
   })
 }

@@ -37,8 +37,7 @@ export async function linesOf(part: string, workbook: Workbook): Promise<TableLi
       const lacksResult = isFormula && stored === '' && attributes['t'] !== 'str'
       const cell = lacksResult ? UNCALCULATED : cellOf(stored, element, workbook)
       if (cell !== undefined) {
-        if (!rows.has(line)) rows.set(line, [])
-        rows.get(line)![column] = cell
+        rows.getOrInsert(line, [])[column] = cell
         if (isFormula) formulas.push([line, column])
       }
       hasResults ||= isFormula && stored !== '0'

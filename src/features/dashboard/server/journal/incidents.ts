@@ -75,7 +75,7 @@ export class Incidents {
     for (const node of nodes) {
       const { id, state, isStranger } = node
       if (isStranger || state === 'far') continue
-      if (!this.#nodes.has(id)) this.#nodes.set(id, { sinceMs: nowMs })
+      this.#nodes.getOrInsert(id, { sinceMs: nowMs })
       if (state === 'linked') this.#linked(node, nowMs)
       else if (isSettled || this.#linkedInThisRun.has(id))
         this.#start('away', id, node.sinceMs, nowMs)
