@@ -54,7 +54,7 @@ async function measureCpuMs(way: string): Promise<number> {
   const from = { caller: 'till', ended: new Set<() => void>() }
   const before = process.cpuUsage()
   for (let at = 0; at < items.length; at += MESSAGE_ITEMS) {
-    const message = readDelivery(`[${items.slice(at, at + MESSAGE_ITEMS).join()}]`, undefined, true)
+    const message = readDelivery(`[${items.slice(at, at + MESSAGE_ITEMS).join()}]`)
     const results = await node.state.text.deliver(CLIENT, message, from)
     if (results.some((each) => each !== 'written')) throw new Error(`${way}: ${results.join()}`)
   }

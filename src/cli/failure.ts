@@ -37,9 +37,8 @@ function misuseOf({ exitCode, code, message }: CommanderError, command: string):
   if (exitCode === 0) return { exitCode }
   if (code === 'commander.help') return { exitCode: 2 }
   const flag = /^error: unknown option '(--[\w-]+)/.exec(message)?.[1]
-  const group = command.split(' ', 2).join(' ')
-  const removed = flag && [`${group} ${flag}`, toOptionName(flag)].find(isRemoved)
-  if (removed) return failureOf(removedError(removed, flag), command)
+  const name = flag && toOptionName(flag)
+  if (name && isRemoved(name)) return failureOf(removedError(name, flag), command)
   const said = oneLine(message.replace(/^error: (command-)?/, '')).replace(/\.$/, '')
   return { exitCode: 2, line: `${codeOf(code)}${said}; see ${command} --help` }
 }

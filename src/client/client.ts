@@ -281,15 +281,8 @@ export class Client {
     const target = targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
-    try {
-      if (this.#offline) return await this.#offline.count(scope, target)
-      return JSON.parse(await this.#ask(scope, readRequest('list', target))) as Count
-    } catch (error) {
-      const hello = this.#hello
-      const isRefused = (error as ClientError).code === 'SKERRY_RANGE_INVALID'
-      if (!isRefused || !Array.isArray(options?.groupBy) || !hello || hello.groups) throw error
-      throw clientError('NODE_TOO_OLD', this.#connection.endpoint!.url, 'group by several fields')
-    }
+    if (this.#offline) return this.#offline.count(scope, target)
+    return JSON.parse(await this.#ask(scope, readRequest('list', target))) as Count
   }
 
   /**

@@ -64,8 +64,6 @@ export interface ClientOptions<Kept extends string | KeptList = string | KeptLis
   readonly encryption?: DeviceEncryption
   /** With `offline`: the nodes' option `migrations`. Stored entries and queued writes then show in the new shape. */
   readonly migrations?: Migrations
-  /** Has no effect, since mistaken calls are always refused. `false` is an error. */
-  readonly strict?: boolean
   /**
    * The version of your app, in up to 64 printable characters. The node shows it in its list of devices. Default none.
    * @example '2.1'
@@ -95,7 +93,6 @@ const NAMES: readonly string[] = [
   'storage',
   'encryption',
   'migrations',
-  'strict',
   'appVersion',
 ] satisfies (keyof ClientOptions)[]
 
@@ -105,6 +102,7 @@ export function resolveClientOptions(
   options: ClientOptions,
   platform: Platform,
 ): ResolvedClientOptions {
+  if ('strict' in options) refuse('strict', 'leave it out; mistaken calls are always refused')
   for (const name of Object.keys(options)) {
     if (!NAMES.includes(name)) throw clientError('CLIENT_OPTION_INVALID', name, 'it is unknown')
   }
@@ -122,8 +120,7 @@ export function resolveClientOptions(
   const addresses = [url].flat()
   const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
-  const { strict, appVersion } = options
-  if (strict === false) refuse('strict', 'leave it out; mistaken calls are always refused')
+  const { appVersion } = options
   if (appVersion !== undefined && !isAppVersion(appVersion))
     refuse('appVersion', 'use 1 to 64 printable characters')
   const warn = warningOnce((message) => platform.globals.console?.warn(`Skerry: ${message}`))

@@ -7,52 +7,35 @@ export const STEP_CHECK_MS = 1000
 /** A smaller change may be the error of measuring the leader's clock over a slow link. */
 const MIN_STEP_MS = 2000
 
-/** How long other requests may delay a reconnect while the device dates writes by the wrong time. */
-const MAX_DRAIN_MS = 5000
-
-export interface DeviceSocket {
-  /** True if closing it would leave a request unanswered. */
-  isBusy(): boolean
-  /** Asks the device to measure the time again. */
-  notify(): void
-  close(): void
-}
-
-/** Makes a connected device take the node's time again after a step. Clients up to 0.5.0 must reconnect for that. */
+/** Makes a connected device take the node's time again after a step. */
 export class DeviceClock {
   readonly #clock: { time(): bigint }
   readonly #env: Pick<Env, 'monotonicMs'>
-  readonly #socket: DeviceSocket
+  readonly #notify: () => void
   #measuredMs: number
-  #takesNotices = false
   #isNotified = false
   #deliveries = 0
-  #closeByMs: number | undefined
 
-  constructor(clock: { time(): bigint }, env: Pick<Env, 'monotonicMs'>, socket: DeviceSocket) {
+  /** @param notify asks the device to measure the time again */
+  constructor(clock: { time(): bigint }, env: Pick<Env, 'monotonicMs'>, notify: () => void) {
     this.#clock = clock
     this.#env = env
-    this.#socket = socket
+    this.#notify = notify
     this.#measuredMs = this.#offsetMs()
   }
 
   /** Records that the device has asked for the time. */
-  measured(takesNotices: boolean): void {
+  measured(): void {
     this.#measuredMs = this.#offsetMs()
-    this.#takesNotices = takesNotices
     this.#isNotified = false
   }
 
   /**
-   * Runs a delivery, unless it is dated by the time before a step. Resolves to undefined if it stays unanswered.
+   * Runs a delivery, unless it is dated by the time before a step.
    * @throws SKERRY_STAMP_AHEAD, after which a client sends its writes again
    */
-  async deliver<T>(run: () => T | Promise<T>): Promise<T | undefined> {
+  async deliver<T>(run: () => T | Promise<T>): Promise<T> {
     if (this.#isOutdated()) {
-      if (!this.#takesNotices) {
-        this.#closeByMs ??= this.#env.monotonicMs() + MAX_DRAIN_MS
-        return undefined
-      }
       this.check()
       throw skerryError('STAMP_AHEAD', '**')
     }
@@ -65,18 +48,14 @@ export class DeviceClock {
   }
 
   check(): void {
-    if (this.#isNotified || !this.#isOutdated()) return
-    if (this.#takesNotices) {
-      // The device may give its waiting writes new timestamps, so none of them must await an answer.
-      this.#isNotified = this.#deliveries === 0
-      if (this.#isNotified) this.#socket.notify()
-    } else if (!this.#socket.isBusy() || this.#env.monotonicMs() >= (this.#closeByMs ?? Infinity))
-      this.#socket.close()
+    // The device may give its waiting writes new timestamps, so none of them must await an answer.
+    if (this.#isNotified || this.#deliveries > 0 || !this.#isOutdated()) return
+    this.#isNotified = true
+    this.#notify()
   }
 
   #isOutdated(): boolean {
-    if (this.#isNotified || this.#closeByMs !== undefined) return true
-    return Math.abs(this.#offsetMs() - this.#measuredMs) > MIN_STEP_MS
+    return this.#isNotified || Math.abs(this.#offsetMs() - this.#measuredMs) > MIN_STEP_MS
   }
 
   #offsetMs(): number {

@@ -14,10 +14,6 @@ interface Reported {
   readonly reason?: string | undefined
 }
 
-/** Clients up to 0.5.0 look for these words, so messages must keep them. */
-export const TOKEN_EXPIRED = 'has expired'
-export const PERMISSIONS_CHANGED = 'its rights have changed'
-
 export function withReason<E extends Error>(reason: ErrorReason | undefined, error: E): E {
   return reason === undefined ? error : Object.assign(error, { reason })
 }
@@ -44,7 +40,6 @@ export function isPermissionsChange(status: number, answer: object | string): bo
   }
 }
 
-/** Clients up to 0.6.0 look for these words, so messages must keep them. */
 const BATCH_PREFIX = /^write (\d+) of the batch: /
 
 export function withoutBatchPrefix(message: string): string {

@@ -69,7 +69,7 @@ export function AppVersions({ page, most }: { page: DevicesPage; most: number })
       {unidentified > 0 && (
         <p class="quiet hint">
           <Pill tone="warn">{counted(unidentified, 'connection')} not identified</Pill> Skerry
-          clients up to 0.5.0, or with neither <code>offline</code> nor <code>appVersion</code>.
+          clients with neither <code>offline</code> nor <code>appVersion</code>.
         </p>
       )}
     </>

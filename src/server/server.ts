@@ -461,7 +461,7 @@ export class Server {
       ...{ env: this.#env, links: this.#links, live: this.#live },
       socketMemory: this.#socketMemory,
     })
-    return new Upgrades(targets, this.#accessControl, this.#options)
+    return new Upgrades(targets, this.#accessControl, this.#options, this.#devices.outdated)
   }
 
   #createInFlight(): InFlight {

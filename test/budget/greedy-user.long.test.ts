@@ -78,7 +78,7 @@ const post = async (user: Visitor, path: string, data: unknown) =>
 
 /** Opens a client's socket, which keeps all that it receives. */
 async function openSocket({ token }: Visitor) {
-  const socket = new WebSocket(`${app.url}/_skerry/live`, ['bearer', token])
+  const socket = new WebSocket(`${app.url}/_skerry/live?protocol=2`, ['bearer', token])
   onTestFinished(() => socket.terminate())
   socket.on('error', () => undefined)
   const upgraded = once(socket, 'upgrade') as Promise<[IncomingMessage]>

@@ -171,7 +171,7 @@ export class CappedNode {
   }
 
   /** Opens the socket of a client or a subscriber, and waits for the first message. */
-  async socket(path = '_skerry/live'): Promise<WebSocket> {
+  async socket(path = '_skerry/live?protocol=2'): Promise<WebSocket> {
     const socket = new WebSocket(`${this.url.replace('http', 'ws')}/${path}`)
     onTestFinished(() => socket.terminate())
     await once(socket, 'message')

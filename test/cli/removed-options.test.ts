@@ -18,12 +18,7 @@ test.each([
   ['redis', '--redis', 'SKERRY_REDIS', 'skerry restore redis://'],
   ['redisName', '--redis-name', 'SKERRY_REDIS_NAME', 'skerry restore redis://'],
   ['redisDurability', '--redis-durability', 'SKERRY_REDIS_DURABILITY', 'skerry restore redis://'],
-  [
-    'allowUnboundSignatures',
-    '--allow-unbound-signatures',
-    'SKERRY_ALLOW_UNBOUND_SIGNATURES',
-    'leave it out',
-  ],
+  ['strict', '--strict', 'SKERRY_STRICT', 'leave it out'],
 ])(
   '%s fails with its step in every form, and no node starts',
   async (name, flag, variable, step) => {
@@ -43,27 +38,12 @@ test.each([
   },
 )
 
-test.each([
-  ['backup out --for 0.1.0', '--for', 'with 0.8.0'],
-  ['person unlock ada --token-file tokens.json --upgrade-file', '--upgrade-file', 'leave it out'],
-])('skerry %s fails with its step', async (command, flag, step) => {
-  expect(await run(command.split(' '))).toMatchObject(removal(flag, step))
-})
-
-test.each(['--for', '--upgrade-file'])(
-  '%s is unknown to a command that never had it',
-  async (flag) => {
-    const { stderr } = await run(['get', 'a', flag, '1'])
-    expect(stderr).toMatch(/^SKERRY_OPTION_UNKNOWN: /)
-  },
-)
-
-test('the order of a limit fails with its step, since the default would delete other entries', async () => {
+test('the order of a limit is refused, since the default would delete other entries', async () => {
   const limit = { count: 1, order: 'asc' }
   await expect(createServer({ memory: true, filters: { 'a/*': { limit } } })).rejects.toMatchObject(
     {
-      code: 'SKERRY_OPTION_REMOVED',
-      message: expect.stringContaining("keep: 'oldest' for 'asc'") as string,
+      code: 'SKERRY_OPTION_UNKNOWN',
+      message: expect.stringContaining('order') as string,
     },
   )
 })

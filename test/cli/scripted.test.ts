@@ -25,7 +25,6 @@ test.each([
   ['rollout a --try 1 --on shop --cancel', 'without --cancel'],
   ['rollout --cancel', 'name the setting'],
   ['import a --into a/* --key a', "can't be used with --into"],
-  ['backup a --for 0.1.0', 'take that backup with 0.8.0'],
   ['cluster owner a --count 0', 'whole number'],
   ['new till test', 'not empty'],
 ])('skerry %s is refused before anything is asked', async (command, why) => {
@@ -325,13 +324,4 @@ describe('import --into', () => {
   ])('reads %s with %j', async (name, contents, flags, expected) => {
     expect((await imported(name, contents, flags)).lines.join('\n')).toMatch(expected)
   })
-})
-
-test('skerry revert gives the real cause where a node of 0.8.0 sends a substitute', async () => {
-  const caveats = { caveats: ['no-earlier-version'], exactCaveats: ['other-revert'] }
-  const path = { path: 'a/1', outcome: 'left', fields: [], numbers: [], uncertain: [], ...caveats }
-  const counts = { alreadyReverted: 0, onlyReverts: 0, until: 0 }
-  const page = { paths: [path], evicted: [], unrecovered: [], unconfirmed: [], ...counts }
-  const { lines } = await ran('revert a/* --since 2020-01-01 --dry-run', page)
-  expect(lines.join()).toContain("can't be combined with an earlier one")
 })

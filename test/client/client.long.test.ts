@@ -280,7 +280,7 @@ test('a list of more than 100 MiB leaves the other watches of its client alone',
     socket.on('message', (data: Buffer) => {
       for (const request of separated(data.toString())) {
         const { id, path } = JSON.parse(request) as { id: number; path: string }
-        if (path === 'pieces' || path === 'strict') continue
+        if (path === 'pieces') continue
         socket.send(`${id}\n{"snapshot":true,"version":"1","data":[`, { fin: false })
         if (path === 'large/*') socket.send(large, { binary: false, fin: false })
         socket.send(']}', { fin: true })

@@ -369,7 +369,7 @@ test.for([false, true])(
     become('ada')
     await pass(1000)
     await socket().say(0, {
-      hello: { ...HELLO, presence: true, principal: 'ada' },
+      hello: { ...HELLO, stops: true, principal: 'ada' },
       time: Date.now() * 1e6,
     })
     const erase = track(client.erase({ unsent }))

@@ -95,7 +95,7 @@ test.each(['a change of user', 'a change of client', 'a refusal'])(
 test("usePresence sends changed data, joins again with the next user's, and leaves on unmount", async () => {
   let name = 'ada'
   const { client, socket, page } = await scriptedClient({ token: () => name })
-  await socket().greet({ presence: true, principal: name })
+  await socket().greet({ principal: name })
   const root = rootIn(page.window)
   let seen: object = {}
   function Chat({ typing }: { typing: boolean }) {
@@ -128,7 +128,7 @@ test("usePresence sends changed data, joins again with the next user's, and leav
   await act(async () => {
     const switched = client.refreshUser()
     await pass(0)
-    await socket().greet({ presence: true, principal: name })
+    await socket().greet({ principal: name })
     await switched
   })
   expect(seen).toMatchObject({ value: [], failure: undefined })

@@ -28,7 +28,7 @@ export class ScriptedSocket extends EventTarget {
 
   send(text: string): void {
     const requests = separated(text).map((request) => JSON.parse(request) as Request)
-    this.sent.push(...requests.filter(({ path }) => path !== 'pieces' && path !== 'strict'))
+    this.sent.push(...requests.filter(({ path }) => path !== 'pieces'))
   }
 
   close(): void {

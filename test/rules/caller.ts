@@ -51,7 +51,7 @@ export class Caller {
 
   /** Sends a request on a live socket; resolves to its answer, or to the first frame of a watch. */
   async tell(op: string, path: string, data?: string, open?: WebSocket): Promise<string> {
-    const socket = open ?? (await this.open('/_skerry/live')).socket
+    const socket = open ?? (await this.open('/_skerry/live?protocol=2')).socket
     const more = data === undefined ? '' : `,"data":${data}`
     socket.send(
       `{"id":1,"op":"${op}","path":${JSON.stringify(path)},"client":"${'c'.repeat(32)}"${more}}`,

@@ -111,7 +111,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     const node = await office()
     const answersOf = async (name: string) => {
       const caller = new Caller(node, name)
-      const { socket } = await caller.open('/_skerry/live')
+      const { socket } = await caller.open('/_skerry/live?protocol=2')
       await caller.tell('keep', 'wages/*', undefined, socket)
       const compare = () => caller.tell('compare', 'wages/*', '[["",0]]')
       await expect.poll(compare).not.toContain('null')
@@ -119,7 +119,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     }
     expect(await answersOf('owner')).toContain('CLASSIFIED')
     expect(await answersOf('stranger')).toBe('1\n{"result":[[]]}')
-    const { socket } = await new Caller(node, 'stranger').open('/_skerry/live')
+    const { socket } = await new Caller(node, 'stranger').open('/_skerry/live?protocol=2')
     for (const path of ['wages/ada', 'wages/CLASSIFIED-deleted', 'wages/absent']) {
       const answer = new Promise((resolve) => socket.once('message', resolve))
       socket.send(JSON.stringify({ id: 1, op: 'get', path, version: 'any' }))
@@ -133,7 +133,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     const found: [way: string, answer: string, isStored: boolean][] = []
     for (const [way, write] of Object.entries(WAYS)) {
       for (const data of [DATA, stock]) await node.store.write([{ path: PATH, decide: () => data }])
-      const { socket } = await caller.open('/_skerry/live')
+      const { socket } = await caller.open('/_skerry/live?protocol=2')
       const writing: Writing = { node, caller, socket, data: DATA }
       const { seq } = node.store
       found.push([way, await write(writing), node.store.seq > seq])

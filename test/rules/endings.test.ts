@@ -157,11 +157,8 @@ test('a link that has ended takes no more parts of large entries', async () => {
 test('a caller that is gone before it is let in keeps no place for sockets', async () => {
   const targets = { state: { assertOpen: () => undefined } }
   const access = { admit: () => turnEnd().then(() => EVERYONE) }
-  const upgrades = new Upgrades(targets as never, access as never, {
-    maxSockets: 10,
-    maxSocketsPerClient: 1,
-    compress: 'never',
-  })
+  const bounds = { maxSockets: 10, maxSocketsPerClient: 1, compress: 'never' } as const
+  const upgrades = new Upgrades(targets as never, access as never, bounds, undefined as never)
   const request = { url: '/a', method: 'GET', headers: {}, socket: { remoteAddress: '::1' } }
   const [gone, next] = [new PassThrough(), new PassThrough()]
   upgrades.handle(request as never, gone, Buffer.alloc(0))

@@ -263,11 +263,9 @@ describe.each(INTERFACES)('%s', (way) => {
   })
 })
 
-test('strict: true is accepted, and strict: false fails with its upgrade step', async () => {
-  const { url } = await runningNode({ strict: true })
-  await untilOnline(connected(url, { strict: true }))
-  await expect(runningNode({ strict: false })).rejects.toMatchObject(refusal('OPTION_REMOVED'))
-  expect(() => connected(url, { strict: false })).toThrow('leave it out')
+test.for([true, false])('strict: %s fails with its upgrade step', async (strict) => {
+  await expect(runningNode({ strict } as never)).rejects.toMatchObject(refusal('OPTION_REMOVED'))
+  expect(() => connected('127.0.0.1:1', { strict } as never)).toThrow('leave it out')
 })
 
 test('a field that an earlier mistake has left can be removed', async () => {

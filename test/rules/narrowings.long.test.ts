@@ -51,7 +51,7 @@ function methodsOf(name: string, api: object): Record<string, Way> {
 
 async function waysTo(node: Server): Promise<Record<string, Way>> {
   const caller = new Caller(node, 'ada')
-  const { socket } = await caller.open('/_skerry/live')
+  const { socket } = await caller.open('/_skerry/live?protocol=2')
   const device = connected(node.url, { offline: true })
   await untilOnline(device)
   const fields = (options: object) => JSON.stringify(options).slice(1, -1)

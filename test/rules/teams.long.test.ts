@@ -107,7 +107,7 @@ async function reached(held: string[], own: string[], isIndexed: boolean) {
   const writes: string[] = []
   for (const [way, attempt] of Object.entries(WAYS)) {
     for (const count of [1, 0]) await write(PATH, { count, team: 'tea', teams: ['tea'] })
-    const { socket } = await caller.open('/_skerry/live')
+    const { socket } = await caller.open('/_skerry/live?protocol=2')
     const before = await node.store.read(PATH)
     for (const data of [DATA, JSON.stringify({ team: own[0], teams: own })])
       await attempt({ node, caller, socket, data })

@@ -15,7 +15,7 @@ import { Caller } from './caller.ts'
 // On each route, socket and message, the token of a user counts like a token of the file with the same permissions at
 // its own node, and like an unknown one anywhere else. test/server/tokens/matrix.test.ts says what those may do.
 
-const SOCKETS = ['/', '/sales/*', '/wages/*', '/_skerry/live', '/pivot/status']
+const SOCKETS = ['/', '/sales/*', '/wages/*', '/_skerry/live?protocol=2', '/pivot/status']
 const PATHS = ['sales/1', 'wages/1']
 const FEATURES = { cluster: {}, events: {}, keys: ['sales/*'], history: { '**': 1 } }
 
@@ -53,7 +53,7 @@ async function verdicts(node: Server, token: string): Promise<Record<string, str
   const refusalIn = (text: string) => /(?:response: |"status":)(40[13])/.exec(text)?.[1] ?? 'in'
   for (const target of SOCKETS)
     found[`socket ${target}`] = refusalIn((await caller.open(target)).first)
-  if (found['socket /_skerry/live'] !== 'in') return found
+  if (found['socket /_skerry/live?protocol=2'] !== 'in') return found
   // Nothing answers an unwatch.
   for (const op of OPERATIONS.filter((each) => each !== 'unwatch'))
     for (const path of PATHS) found[`${op} ${path}`] = refusalIn(await caller.tell(op, path, '{}'))
@@ -83,7 +83,7 @@ test("a user's token opens nothing at another node, and nothing after the remova
   expect(found).toMatchObject({
     'GET /sales/1': '401',
     'POST /_skerry/refresh': '401',
-    'socket /_skerry/live': '401',
+    'socket /_skerry/live?protocol=2': '401',
   })
   expect(found).toEqual(await verdicts(shop, tokenOf('unknown')))
 })

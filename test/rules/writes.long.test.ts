@@ -30,7 +30,12 @@ async function shop(options: ServerOptions = {}) {
     for (const data of [DATA, '{"count":0}'])
       await node.store.write([{ path: PATH, decide: () => data }])
     const caller = new Caller(node, name)
-    return { node, caller, socket: (await caller.open('/_skerry/live')).socket, data: DATA }
+    return {
+      node,
+      caller,
+      socket: (await caller.open('/_skerry/live?protocol=2')).socket,
+      data: DATA,
+    }
   }
 }
 

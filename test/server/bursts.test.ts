@@ -8,7 +8,7 @@ test('the bursts of many sockets share one limit in each turn', async () => {
   const inTurns = new Map<unknown, number>()
   const beforeRead = () => void inTurns.set(turnEnd(), (inTurns.get(turnEnd()) ?? 0) + 1)
   const node = await runningNode({ filters: { a: { beforeRead } } })
-  const url = `${node.url.replace('http', 'ws')}/_skerry/live`
+  const url = `${node.url.replace('http', 'ws')}/_skerry/live?protocol=2`
   const sockets = Array.from({ length: 10 }, () => new WebSocket(url))
   onTestFinished(() => sockets.forEach((socket) => socket.terminate()))
   await Promise.all(sockets.map((socket) => once(socket, 'message')))

@@ -182,7 +182,7 @@ test('a socket that closes releases the memory of its messages, and leaves no wa
   const releases = await Promise.all(['a', 'b'].map((name) => requests.take(name, Infinity)))
   const streams: Duplex[] = []
   node.app.server.on('upgrade', (_request, stream) => streams.push(stream))
-  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   await once(socket, 'message')
   socket.send('{"id":1,"op":"watch","path":"a"}'.padEnd(100 * KIB))
   await expect.poll(() => requests.waiting, SOON).toBe(1)

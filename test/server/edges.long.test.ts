@@ -24,7 +24,7 @@ async function ask({ url }: Server, request: string, body?: string | Uint8Array,
 
 /** A live socket with all messages that it has received after the greeting. */
 async function live(node: Server) {
-  const { socket } = await new Caller(node, '').open('/_skerry/live')
+  const { socket } = await new Caller(node, '').open('/_skerry/live?protocol=2')
   const heard: string[] = []
   socket.on('message', (message: Buffer) => heard.push(message.toString()))
   const hears = (text: string) => expect.poll(() => heard.join(), { interval: 5 }).toContain(text)

@@ -110,7 +110,7 @@ test('no message crashes a node, on any kind of socket', async () => {
     cluster: {},
     events: {},
   })
-  const paths = ['_skerry/live', '_skerry/link', '', 'users/*', 'users/a']
+  const paths = ['_skerry/live?protocol=2', '_skerry/link', '', 'users/*', 'users/a']
   await surviving(async () => {
     for (const path of paths) {
       await Promise.all(texts.map((text) => say(url, path, text)))

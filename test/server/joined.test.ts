@@ -39,7 +39,7 @@ test("a client's requests of one event loop turn share a message, and so do the 
 
 test('a client that sends each request by itself gets each answer by itself', async () => {
   const server = await runningNode()
-  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   const messages: string[] = []
   socket.on('message', (data: Buffer) => messages.push(data.toString()))
@@ -51,7 +51,7 @@ test('a client that sends each request by itself gets each answer by itself', as
 
 test('joined answers keep their place among the frames of subscriptions', async () => {
   const server = await runningNode()
-  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   const texts: string[] = []
   socket.on('message', (data: Buffer) => texts.push(...separated(data.toString())))

@@ -18,7 +18,7 @@ const LARGE = 'x'.repeat(100_000)
 
 /** A client's socket, with all that it has received as pairs of id and JSON. */
 async function live({ url }: Server) {
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   const heard: [id: number, body: unknown][] = []
   socket.on('message', (data: Buffer) => {
@@ -50,23 +50,10 @@ test('a client is greeted with all that it needs, and gets the time on request',
   const all = ['**']
   const hello = {
     ...{ node: 'n', epoch: node.store.epoch, maxClockDriftMs: 7, principal: '' },
-    ...{
-      joins: true,
-      batches: true,
-      finds: true,
-      groups: true,
-      receipts: true,
-      renames: true,
-      causal: true,
-      creates: true,
-      devices: true,
-      presence: true,
-      keeps: true,
-      pieces: true,
-      alone: true,
-      conditions: true,
-      stops: true,
-    },
+    alone: true,
+    presence: true,
+    stops: true,
+    groups: true,
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
   const time = Number(node.store.time())
@@ -259,7 +246,7 @@ test('the clock skips its ticks while the subscriber is behind', () => {
   expect([socket.send.mock.calls.length, socket.listenerCount('pong')]).toEqual([2, 1])
 })
 
-test.each(['a', '_skerry/live'])('a socket on /%s is pinged', async (path) => {
+test.each(['a', '_skerry/live?protocol=2'])('a socket on /%s is pinged', async (path) => {
   const env = new VirtualEnv()
   const { socket } = await new Caller(await runningNode({}, env), '').open(`/${path}`)
   env.advance(30_000)
@@ -278,37 +265,29 @@ test('a delete waits for its commit level as other writes do', async () => {
 })
 
 test.each([-3000, 3000])(
-  'after a step of the clock by %i ms, devices of earlier releases must connect again, and other clients stay',
+  'after a step of the clock by %i ms, a device must ask for the time before it delivers',
   async (stepMs) => {
     const env = new VirtualEnv()
     const node = await runningNode({}, env)
-    const [idle, selling, other] = [await live(node), await live(node), await live(node)]
+    const idle = await live(node)
+    const selling = await live(node)
+    const other = await live(node)
     for (const device of [idle, selling]) {
       device.send({ id: 1, op: 'ping', path: 'time' })
       await device.answer(1)
     }
     env.stepClock(stepMs)
     const data = [{ kind: 'set', stamp: 1, path: 'sale', data: 1 }]
-    selling.send({ id: 2, op: 'deliver', client: 'a'.repeat(32), data })
-    expect(await selling.closed).toBe(1012)
+    const delivery = { op: 'deliver', client: 'a'.repeat(32), data }
+    selling.send({ id: 2, ...delivery })
+    expect(await selling.answer(2)).toMatchObject({ error: { code: 'SKERRY_STAMP_AHEAD' } })
     env.advance(1000)
-    expect(await idle.closed).toBe(1012)
+    for (const { heard } of [idle, selling])
+      await expect.poll(() => heard, SOON).toContainEqual([0, { clock: true }])
     other.send({ id: 1, op: 'get', path: 'sale' })
     expect(await other.answer(1)).toEqual({ result: null })
+    expect(other.heard).not.toContainEqual([0, { clock: true }])
+    selling.send({ id: 3, op: 'ping', path: 'time' }, { id: 4, ...delivery })
+    expect(await selling.answer(4)).toEqual({ result: [{ outcome: 'written' }] })
   },
 )
-
-test('a step of the clock closes no socket before its request is answered', async () => {
-  const env = new VirtualEnv()
-  const node = await runningNode({}, env)
-  const { send, answer, closed } = await live(node)
-  send({ id: 1, op: 'ping', path: 'time' })
-  send({ id: 2, op: 'set', path: 'a', data: 1, commit: 'ONE', timeoutMs: 2500 })
-  await expect.poll(() => node.state.get('a'), SOON).not.toBeNull()
-  await turnEnd()
-  env.stepClock(3000)
-  env.advance(2500)
-  expect(await answer(2)).toMatchObject({ error: { code: 'SKERRY_COMMIT_UNREACHED' } })
-  env.advance(1000)
-  expect(await closed).toBe(1012)
-})

@@ -27,7 +27,7 @@ test('a long list reaches subscribers whole, and what is written and answered me
   const { url, state } = await runningNode()
   const data = JSON.stringify('x'.repeat(30_000))
   for (let at = 0; at < 100; at++) await state.text.set(`photos/${at}`, data)
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   const [list, answers]: [Watcher, string[]] = [new Watcher(), []]
   socket.on('message', (message: Buffer) => {

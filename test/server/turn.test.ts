@@ -71,7 +71,7 @@ test('the messages of a socket that arrive in one turn share a group commit too'
   const { url, store } = await unslicedNode()
   const groups: number[] = []
   store.watch(({ changes }) => groups.push(changes.length))
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   await once(socket, 'message')
   for (let n = 0; n < 10; n++) socket.send(`{"id":${n},"op":"set","path":"box/${n}","data":${n}}`)

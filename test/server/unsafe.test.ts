@@ -73,7 +73,7 @@ test('it does so when it is mounted, and for sockets and links', async () => {
   onTestFinished(() => void host.close().closeAllConnections())
   for (const url of [node.url, `http://127.0.0.1:${(host.address() as AddressInfo).port}/db`]) {
     expect(await failure(await fetch(`${url}/a/*`, { headers: PROXIED }))).toEqual(REFUSAL)
-    for (const path of ['a/*', '_skerry/live', '_skerry/link']) {
+    for (const path of ['a/*', '_skerry/live?protocol=2', '_skerry/link']) {
       const socket = new WebSocket(`${url}/${path}`, { headers: PROXIED })
       expect(String((await once(socket, 'error'))[0])).toContain('403')
     }

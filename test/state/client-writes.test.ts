@@ -25,12 +25,12 @@ test.each<[string, string, object[]]>([
 test('each write of a delivery gets its author and its outbox', () => {
   const by = { may: () => true }
   const json = JSON.stringify([{ kind: 'delete', path: 'b', stamp: 1, ifExists: true }, batch(1)])
-  const items = readDelivery(json, by, true)
+  const items = readDelivery(json, by)
   expect(items).toEqual([
-    { kind: 'delete', path: 'b', data: '', stamp: 1n, by, stops: true, ifExists: true },
+    { kind: 'delete', path: 'b', data: '', stamp: 1n, by, ifExists: true },
     [
       {
-        ...{ kind: 'set', path: 'a', data: '1', stamp: 1n, by, stops: true, ifExists: false },
+        ...{ kind: 'set', path: 'a', data: '1', stamp: 1n, by, ifExists: false },
         place: { outbox: `client.${CLIENT}`, span: [0n, 1n] },
       },
     ],

@@ -60,7 +60,7 @@ test('each subscriber of a crowd gets each value of an entry', async () => {
 
 test("the answer to a write follows its patch, also for a client in its caller's crowd", async () => {
   const node = await runningNode()
-  const socket = new WebSocket(`${node.url}/_skerry/live`)
+  const socket = new WebSocket(`${node.url}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   await once(socket, 'message')
   let received = ''

@@ -30,10 +30,10 @@ async function open(options: ServerOptions = {}) {
   const node = await runningNode({ actions: { 'book/*': { run } }, ...options }, env)
   await node.state.set('stock/tickets', { left: 1000 })
   let stamp = node.store.time()
-  const queue = (booking: Booking, stops = true) => {
+  const queue = (booking: Booking) => {
     const place = `"outbox":"${CLIENT}","after":${stamp},"stamp":${++stamp}`
     const json = `[{"kind":"set","path":"_skerry/call/book/${stamp}","data":${JSON.stringify(booking)},${place}}]`
-    return readDelivery(json, ada, stops)[0] as ClientWrite
+    return readDelivery(json, ada)[0] as ClientWrite
   }
   async function deliver(calls: readonly ClientWrite[]) {
     let commits = 0
@@ -90,13 +90,6 @@ test('no call is stored behind one that its commit refuses', async () => {
   expect(results).toEqual(['written', 'SKERRY_ACTION_REFUSED'])
   expect(await listSeats()).toEqual(['a'])
   expect(await readStock()).toBe(999)
-})
-
-test('a client of 0.8.0 gets an answer for each call behind a refused one', async () => {
-  const { queue, deliver, readStock } = await open(REFUSING_B)
-  const { results } = await deliver(['a', 'b', 'c', 'd'].map((seat) => queue({ seat }, false)))
-  expect(results).toEqual(['written', 'SKERRY_ACTION_REFUSED', 'written', 'written'])
-  expect(await readStock()).toBe(997)
 })
 
 test('a call that has to run again stays ahead of the later ones, whose refusals are decided anew', async () => {

@@ -78,7 +78,7 @@ test('fields that are read together have the values that a parser finds, also wi
 test('long writes keep their order, lose no patch, and meet their schema', async () => {
   const filters = { 'box/*': { schema: { properties: { n0: { type: 'number' } } } } }
   const { url, state } = await runningNode({ filters })
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.terminate())
   await once(socket, 'message')
   let answers = 0

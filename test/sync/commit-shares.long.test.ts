@@ -54,7 +54,7 @@ test("a caller's writes that wait for a hung node use no slots of other callers,
   const sockets: WebSocket[] = []
   let refused = 0
   for (let n = 0; n < 11; n++) {
-    const live = `${url.replace('http', 'ws')}/_skerry/live`
+    const live = `${url.replace('http', 'ws')}/_skerry/live?protocol=2`
     const socket = new WebSocket(live, { headers: headersOf('shop1') })
     sockets.push(socket)
     socket.on('message', (data: Buffer) => {

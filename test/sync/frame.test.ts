@@ -133,7 +133,7 @@ test('frames of earlier releases are decoded correctly', async () => {
   expect(decoded.map(plain)).toEqual(messages.slice(0, recorded.length))
 })
 
-test('a hello says that this node takes parts, since a node of 0.8.0 asks', () => {
+test('a hello keeps the place of the field that announced parts', () => {
   const fields = unpack(encodeFrame(0, messages[0]!)) as unknown[]
   expect(fields[12]).toBe(true)
 })

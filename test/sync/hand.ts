@@ -9,7 +9,7 @@ import { type Loop, LoopChannel, type LoopNode } from './loop.ts'
 export const hello: Hello = {
   kind: 'hello',
   oldest: 1,
-  newest: 1,
+  newest: 2,
   nodeId: 'peer',
   epoch: 'epoch',
   run: 'run',

@@ -20,7 +20,7 @@ test('the lost links of each peer count for 15 minutes, up to 100', () => {
   expect(losses()).toEqual([0, 1])
 })
 
-test.each(['LINK_REPLACED', 'NODE_REWOUND', 'STORE_FULL', 'REDIS_FULL'])(
+test.each(['LINK_REPLACED', 'NODE_REWOUND', 'STORE_FULL'])(
   'a link that either side ends with %s does not count as a lost link',
   (name) => {
     const quality = new LinkQuality(new VirtualEnv())

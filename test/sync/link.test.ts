@@ -35,7 +35,7 @@ test('the handshake agrees on the intersection of the shared patterns, and chang
 test.each<[string, string, Message[]]>([
   ['a first message that is not hello', 'SKERRY_LINK_PROTOCOL', [ack]],
   ['a protocol too new', 'SKERRY_LINK_VERSION', [{ ...hello, oldest: 7, newest: 9 }]],
-  ['a protocol too old', 'SKERRY_LINK_VERSION', [{ ...hello, oldest: 0, newest: 0 }]],
+  ['a protocol too old', 'SKERRY_PEER_OUTDATED', [{ ...hello, oldest: 1, newest: 1 }]],
   ['the id of the node itself', 'SKERRY_NODE_SELF', [{ ...hello, nodeId: 'node' }]],
   ['an id that no node may have', 'SKERRY_LINK_PROTOCOL', [{ ...hello, nodeId: '../etc' }]],
   ['a key that is no glob', 'SKERRY_PATH_INVALID', [{ ...hello, keys: ['a//b'] }]],

@@ -150,7 +150,7 @@ test('the report of a forgotten node is gone for good, unless the node makes a l
 })
 
 test.each([
-  ['SKERRY_REDIS_FULL', 'ok', { state: 'full', refusingSinceMs: expect.any(Number) as number }],
+  ['SKERRY_STORE_FULL', 'ok', { state: 'full', refusingSinceMs: expect.any(Number) as number }],
   ['SKERRY_STORE_FAILED', 'full', { state: 'failed' }],
   ['SKERRY_STORE_LOCKED', 'ok', { state: 'failed', locked: true }],
   ['SKERRY_STORE_FULL', 'full', { state: 'full', refusingSinceMs: undefined }],

@@ -45,7 +45,7 @@ function* linesOf({ devices, versions, unidentified, droppedUntilMs, nowMs }: De
   const heads = ['version', 'devices', 'connected', 'other connections', 'last seen']
   if (totals.length > 0) yield* ['', ...table([heads, ...totals])]
   if (unidentified > 0)
-    yield `${counted(unidentified, 'connection is', 'connections are')} not identified: clients up to 0.5.0, or with neither offline nor appVersion.`
+    yield `${counted(unidentified, 'connection is', 'connections are')} not identified: clients with neither offline nor appVersion.`
   if (droppedUntilMs !== undefined)
     yield `The list has dropped devices that were last seen ${ago(droppedUntilMs)} or earlier.`
 }

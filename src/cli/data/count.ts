@@ -1,9 +1,8 @@
 import type { Command } from 'commander'
-import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { addMatchFlags, find, type MatchFlags } from './find.ts'
 import { printData } from '../output.ts'
-import { addRemoteFlags, plainPath, Remote, targetOf, withQuery } from '../remote.ts'
+import { addRemoteFlags, plainPath } from '../remote.ts'
 
 interface CountFlags extends MatchFlags {
   readonly groupBy?: readonly string[]
@@ -27,12 +26,7 @@ export function addCount(program: Command): void {
 
 async function count(glob: string, flags: CountFlags): Promise<void> {
   const { groupBy = [], sum, json } = flags
-  const answer = await find(glob, flags, { count: 'true', groupBy, sum }).catch(
-    async (error: unknown) => {
-      if (groupBy.length > 1 && isInvalidRange(error)) await assertGroupsBySeveral(glob, flags)
-      throw error
-    },
-  )
+  const answer = await find(glob, flags, { count: 'true', groupBy, sum })
   if (json) return printData(answer)
   const groups = jsonMembers(answer).get('groups')
   for (const total of groups === undefined ? [answer] : jsonElements(groups)) {
@@ -41,23 +35,5 @@ async function count(glob: string, flags: CountFlags): Promise<void> {
     const values = groupBy.map((field) => named.get(field) ?? fields.get('value') ?? '(none)')
     const cells = [...values, fields.get('count'), fields.get('sum')]
     await printData(cells.filter((cell) => cell !== undefined).join('\t'))
-  }
-}
-
-function isInvalidRange(error: unknown): boolean {
-  return error instanceof SkerryError && error.code === 'SKERRY_RANGE_INVALID'
-}
-
-/**
- * A node of 0.8.0 refuses several fields as it does a mistake. Only such a node refuses this count of no entries too.
- * @throws SKERRY_NODE_TOO_OLD
- */
-async function assertGroupsBySeveral(glob: string, flags: CountFlags): Promise<void> {
-  const remote = new Remote(flags)
-  try {
-    await remote.text('GET', withQuery(targetOf(glob), { groupBy: ['a', 'b'], to: '0' }))
-  } catch (error) {
-    if (!isInvalidRange(error)) throw error
-    throw skerryError('NODE_TOO_OLD', remote.url, 'group by several fields')
   }
 }

@@ -165,7 +165,7 @@ async function push(glob: string, json: string, flags: WriteFlags): Promise<void
 
 async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<void> {
   if (flags.where === undefined) return write('DELETE', path, flags, {})
-  // Counting first refuses a node that is too old, and prints the hints, which a delete does not get.
+  // Counting first prints the hints, which a delete does not get.
   await find(path, flags, { count: 'true' })
   // A node that lacks a condition refuses it in a batch. In a URL, it might ignore it and delete all.
   const body = exactJson([{ op: 'delete', path, where: whereOf(flags.where) }])

@@ -1,15 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
-import { testsSet } from '../../core/query/sets.ts'
-import { exactJson } from '../../core/query/target.ts'
-import {
-  HINTS_HEADER,
-  SEARCH_HEADER,
-  searchOf,
-  SOURCE_HEADER,
-  whereOf,
-} from '../../core/query/words.ts'
+import { HINTS_HEADER, searchOf, SOURCE_HEADER } from '../../core/query/words.ts'
 import { beginningAt, endAt } from '../moment.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../remote.ts'
 import { writeErr } from '../output.ts'
@@ -59,10 +51,7 @@ export function periodOf({ from, to }: MatchFlags) {
   return { from: beginningAt('--from', from), to: endAt('--to', to) }
 }
 
-/**
- * Asks the node for a list or count.
- * @throws SKERRY_NODE_TOO_OLD if the node may have ignored a part of the query
- */
+/** Asks the node for a list or count. */
 export async function find(
   glob: string,
   flags: MatchFlags,
@@ -76,7 +65,7 @@ export async function find(
   // Refuses a search without fields, which a node would ignore.
   searchOf(search, searchFields)
   const target = withQuery(targetOf(glob), {
-    where: where && sendable(where),
+    where,
     search,
     searchFields,
     typos: typos && 'true',
@@ -86,9 +75,6 @@ export async function find(
   const remote = new Remote(flags)
   const response = await remote.ask('GET', target, { unhurried: isQuery })
   const answer = await response.text()
-  const confirmation = search === undefined ? HINTS_HEADER : SEARCH_HEADER
-  if (isQuery && response.headers[confirmation] === undefined)
-    throw skerryError('NODE_TOO_OLD', remote.url)
   const source = response.headers[SOURCE_HEADER]
   const hints = response.headers[HINTS_HEADER]
   if (hints !== undefined) printHints(JSON.parse(String(hints)) as string[])
@@ -97,12 +83,6 @@ export async function find(
     writeErr(`no index served this: the node read every entry of '${glob}' (see ${flag})\n`)
   }
   return answer
-}
-
-/** A node without sets would take `tags:keys:has:x` for an equality and find nothing, whereas it refuses the JSON. */
-function sendable(conditions: readonly string[]): readonly string[] {
-  const where = whereOf(conditions)
-  return testsSet(where) ? [exactJson(where)] : conditions
 }
 
 export function printHints(hints: readonly string[] = []): void {

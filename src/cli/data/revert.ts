@@ -9,8 +9,6 @@ import { escapeLine, print, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { warnOfUserId } from './user-id.ts'
 
-type SentPath = RevertedPath & { readonly exactCaveats?: RevertedPath['caveats'] }
-
 interface RevertFlags extends RemoteFlags {
   readonly since: string
   readonly until?: string
@@ -159,7 +157,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
       throw error
     })
     page = JSON.parse(text) as RevertPage & Report
-    paths.push(...page.paths.map(withExactCaveats))
+    paths.push(...page.paths)
     first ??= page
     alreadyReverted += page.alreadyReverted
     onlyReverts += page.onlyReverts
@@ -172,11 +170,6 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
 
 function isWritten({ outcome }: RevertedPath): boolean {
   return outcome !== 'left' && outcome !== 'refused'
-}
-
-/** A node of 0.8.0 sends a substitute in the place of some caveats, whose advice would be wrong. */
-function withExactCaveats({ exactCaveats, ...path }: SentPath): RevertedPath {
-  return { ...path, caveats: exactCaveats ?? path.caveats }
 }
 
 /** True if the path makes the command exit with 1. */

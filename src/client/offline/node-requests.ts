@@ -89,9 +89,8 @@ export async function deliver(
   node: Requester,
   client: string,
   texts: readonly string[],
-  stops?: boolean,
 ): Promise<WriteResult[]> {
-  return elementsIn(await node.ask(deliverRequest(client, texts, stops))).map(writeResultIn)
+  return elementsIn(await node.ask(deliverRequest(client, texts))).map(writeResultIn)
 }
 
 function writeResultIn(json: string): WriteResult {

@@ -63,7 +63,7 @@ export const limitErrors = {
   CLIENT_SOCKETS_FULL: {
     status: 429,
     message: (limit: number) =>
-      `you have ${limit} sockets open already; close some, or share one socket among watches by '_skerry/live'`,
+      `you have ${limit} sockets open already; close some, or share one socket among watches by '_skerry/live?protocol=2'`,
   },
   LINKS_BUSY: {
     status: 503,

@@ -10,9 +10,6 @@ export const MAX_REPORTED_FINDINGS = 20
 
 const MAX_TEXT_CHARACTERS = 1024
 
-/** Limit on the length of a report's `routeToOutdated`. */
-export const MAX_ROUTE_NODES = 16
-
 /** The time span over which a node counts the disconnects of each peer. */
 export const LOSS_WINDOW_MS = 900_000
 
@@ -84,8 +81,6 @@ export interface NodeReport extends Diagnosis {
   /** The version of the web app that the node serves; see the option `app`. */
   readonly app?: string | undefined
   readonly migrations?: readonly MigrationReport[] | undefined
-  /** The ids on the way to a node that can't handle retired fields. The reporter's id stands for hidden ones. */
-  readonly routeToOutdated?: readonly string[] | undefined
   readonly startedMs?: number | undefined
   /** The result of {@link allLinkedSinceMs} for the peers that were left out of this report. */
   readonly othersLinkedMs?: number | undefined
@@ -110,7 +105,6 @@ export function readReport(text: string): NodeReport | undefined {
     version,
     app,
     migrations,
-    routeToOutdated,
     startedMs,
     othersLinkedMs,
     url,
@@ -127,7 +121,6 @@ export function readReport(text: string): NodeReport | undefined {
     version: typeof version === 'string' ? version.slice(0, MAX_VERSION_CHARACTERS) : '',
     app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
     migrations: listIn(migrations, (each) => migrationIn(fieldsOf(each)), MAX_MIGRATED_PATTERNS),
-    routeToOutdated: listIn(routeToOutdated, (each) => each, MAX_ROUTE_NODES)?.filter(isNodeId),
     startedMs: numberIn(startedMs),
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(fieldsOf(disk)),

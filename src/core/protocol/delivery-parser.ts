@@ -54,9 +54,9 @@ export interface ReceivedWrite {
   readonly ifAbsent?: boolean
   /** The checksums of the values that the device had. Without them, the write is not checked for conflicts. */
   readonly base?: string | undefined
-  /** True if the client asks for a check of its patch. Clients of earlier releases don't. */
+  /** True if the client asks for a check of its patch. An outbox may hold writes that were stored without. */
   readonly checked?: boolean
-  /** For a call: a position in each run to which it was sent without an answer. Clients up to 0.8.0 send none. */
+  /** For a call: a position in each run to which it was sent without an answer. */
   readonly sentAt?: readonly NodePosition[] | undefined
   readonly setBack?: bigint | undefined
   /** `stepMs` in nanoseconds. */

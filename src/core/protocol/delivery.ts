@@ -68,12 +68,12 @@ export function deliveredJson(write: DeliveredWrite): string {
 /**
  * Delivers writes in the order of their timestamps. Each needs the permission to write or delete its path, and is
  * answered by itself. The node recognises a repeat, so a client sends a write again until it has the answer.
+ * The node stops at the first call with an error, and leaves the rest unanswered. A node of 0.9.0 needs `stops` for that.
  * @param client the secret id of the outbox; a new one for writes that were refused or restamped
  * @param writes up to 100, each made by {@link deliveredJson}
- * @param stops true to have the node stop at the first call with an error, and leave the rest unanswered
  */
-export function deliverRequest(client: string, writes: readonly string[], stops = false): string {
-  return `"op":"deliver","client":"${client}",${stops ? '"stops":true,' : ''}"data":[${writes.join()}]`
+export function deliverRequest(client: string, writes: readonly string[]): string {
+  return `"op":"deliver","client":"${client}","stops":true,"data":[${writes.join()}]`
 }
 
 /**

@@ -9,27 +9,13 @@ export type Rights = Readonly<
   Record<'read' | 'write' | 'delete' | 'monitor' | 'admin', readonly string[]>
 >
 
-/** The version of the protocol that a client names when it dials, so that a later node can refuse it with a 426. */
-export const PROTOCOL_QUERY = '?protocol=2'
+/** The version of the client's protocol. A node refuses a client that names an older one, or none. */
+export const CLIENT_PROTOCOL = 2
 
-/**
- * Every node has these abilities. Clients up to 0.8.0 use each only if the greeting names it: without `batches`, they
- * would move their batches to `refused`.
- */
-const ABILITIES = {
-  joins: true,
-  batches: true,
-  finds: true,
-  receipts: true,
-  keeps: true,
-  pieces: true,
-  renames: true,
-  causal: true,
-  creates: true,
-  devices: true,
-  presence: true,
-  conditions: true,
-}
+export const PROTOCOL_QUERY = `?protocol=${CLIENT_PROTOCOL}`
+
+/** Every node has these abilities. A client of 0.9.0 leaves a node without the first, and does without the others. */
+const ABILITIES = { presence: true, stops: true, groups: true }
 
 /**
  * The node's first message on a connection. A client sends nothing before it. A node closes the socket at a request
@@ -57,26 +43,22 @@ export interface Hello {
   readonly recovers?: boolean
   /** The position of such a node, if it is alone. */
   readonly position?: NodePosition
-  /** True if such a node takes the `sentAt` of calls, and seals their results. Nodes of 0.8.0 don't. */
+  /** True if such a node takes the `sentAt` of calls, and seals their results. */
   readonly seals?: boolean
-  /** True if the node can stop a delivery at the first call that it does not accept. Nodes of 0.8.0 can't. */
-  readonly stops?: boolean
-  /** True if a count can group by several fields. Nodes of 0.8.0 refuse that as a malformed field. */
-  readonly groups?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
 
 /** The fields of {@link Hello} as a node writes them. Those that are undefined are left out. */
 export type Greeting = {
-  readonly [Name in keyof Omit<Hello, 'time' | 'stops' | 'groups'>]: undefined extends Hello[Name]
+  readonly [Name in keyof Omit<Hello, 'time'>]: undefined extends Hello[Name]
     ? Hello[Name] | undefined
     : Hello[Name]
 }
 
 /** The time stands beside `hello`, since `JSON.parse` would round it. */
 export function greetingJson(hello: Greeting, time: bigint): string {
-  return `{"hello":${JSON.stringify({ ...hello, ...ABILITIES, stops: true, groups: true })},"time":${time}}`
+  return `{"hello":${JSON.stringify({ ...hello, ...ABILITIES })},"time":${time}}`
 }
 
 /** @param message a whole message of the node, with its id */
@@ -85,13 +67,13 @@ export function isGreeting(message: string): boolean {
 }
 
 /**
- * Parses a greeting. Returns undefined if the node is too old for this client, which shows in the lack of `presence`.
+ * Parses a greeting. Returns undefined if the node is too old for this client, which shows in the lack of `stops`.
  * @param message one for which {@link isGreeting} is true
  */
 export function helloIn(message: string): Hello | undefined {
   const fields = fieldsIn(message.slice(2))
   const hello = JSON.parse(fields.get('hello')!) as Omit<Hello, 'time'>
-  return 'presence' in hello ? { ...hello, time: BigInt(fields.get('time')!) } : undefined
+  return 'stops' in hello ? { ...hello, time: BigInt(fields.get('time')!) } : undefined
 }
 
 /**

@@ -4,14 +4,11 @@
 /** Asks for an answer, to learn that the connection works. It also shows the node that the client is reading. */
 export const ALIVE_REQUEST = '"op":"ping"'
 
-/** Has a node of 0.8.0 refuse mistaken calls, as later nodes always do. Send it before any other request. */
-export const STRICT_REQUEST = '"op":"ping","path":"strict"'
-
 /** Has the node cut its long messages into pieces from now on. */
 export const PIECES_REQUEST = '"op":"ping","path":"pieces"'
 
 /**
  * Asks for the node's clock in nanoseconds, and for a notice when it steps. A client that dates its own writes sends it
- * on each connection, and after each such notice.
+ * on each connection, and after each such notice. A node of 0.9.0 sends notices only with this `version`.
  */
 export const TIME_REQUEST = '"op":"ping","path":"time","version":"steps"'

@@ -114,7 +114,7 @@ export function offerRequest(
 
 /**
  * Says how many copies the device still keeps. It ends each round of offers, and precedes an erase. The result lists the
- * hashes of the files that the node awaits from the user. It is null from a node of 0.8.0.
+ * hashes of the files that the node awaits from the user.
  */
 export function reportRequest(report: CopyReport, ticket?: string): string {
   return recoverRequest('report', JSON.stringify(report), ticket)

@@ -43,11 +43,8 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
     created: asTime(after.created),
     ...cursorKeys(after, orderBy),
   }
-  const isLiteral =
-    options.search !== undefined && NEWER_NODE in options && options[NEWER_NODE] === true
   return {
     ...options,
-    ...(isLiteral && { isLiteral }),
     from: asTime(from),
     to: asTime(to),
     after: place,

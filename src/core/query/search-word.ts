@@ -17,13 +17,13 @@ export const VARIANT_PENALTY = 1
 /** One folded word of a full-text search. It is sought as typed too, so that normalising only adds matches. */
 export class SearchWord {
   readonly typed: Spelling
-  /** The normalised spelling; `typed` itself if that is the same, and undefined in a literal search. */
-  readonly usual: Spelling | undefined
+  /** The normalised spelling; `typed` itself if that is the same. */
+  readonly usual: Spelling
 
-  constructor(text: string, typos: boolean, isLiteral = false) {
+  constructor(text: string, typos: boolean) {
     const usual = normalised(text) || text
     this.typed = new Spelling(text, typos)
-    if (!isLiteral) this.usual = usual === text ? this.typed : new Spelling(usual, typos)
+    this.usual = usual === text ? this.typed : new Spelling(usual, typos)
   }
 
   isIn(searched: SearchedText): boolean {
@@ -39,7 +39,6 @@ export class SearchWord {
       if (score === SCORE.whole) return score
       if (searched.isCut) score = Math.max(score, typed.scoreInLong(text))
     }
-    if (usual === undefined) return score
     if (usual !== typed && usual.mayBeIn(text))
       score = Math.max(score, usual.scoreIn(searched.words) - VARIANT_PENALTY)
     if (usual.mayBeIn(searched.variants))

@@ -1,7 +1,6 @@
 import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { isField, isOwnTime, isSet, withoutSuffix } from './field-name.ts'
 import { PATH } from './key.ts'
-import type { Where } from './options.ts'
 import { stringAt } from './whole.ts'
 
 /** True for a valid field of the data with the suffix `:keys`. */
@@ -9,15 +8,6 @@ export function isSetField(field: unknown): boolean {
   if (typeof field !== 'string' || !isSet(field)) return false
   const plain = withoutSuffix(field)
   return isField(plain) && plain !== PATH && !isOwnTime(plain)
-}
-
-/** True if a condition is on a set, which releases up to 0.5.0 don't understand. */
-export function testsSet(where: Where | undefined): boolean {
-  const branches: unknown = where?.['$or']
-  return (
-    Object.keys(where ?? {}).some(isSet) ||
-    (Array.isArray(branches) && (branches as Where[]).some(testsSet))
-  )
 }
 
 /** Returns the JSON array of those keys of the object at `start` whose values are neither false nor null. */

@@ -13,7 +13,7 @@ import { termsIn } from './terms.ts'
  */
 export const NEWER_NODE = 'needsNewerNode'
 
-/** The value of that mark in a search. With `true`, as clients of 0.5.0 send it, a node searches by their rules. */
+/** The value of that mark in a search. With `true`, a node of 0.9.0 would match no other spellings. */
 const SEARCH_VERSION = 2
 
 /** True if the target of this query has {@link NEWER_NODE}. This rule must never change. */

@@ -216,7 +216,6 @@ export class TextIndex {
   ): Job {
     const visitVariant: typeof visit = (ids, score) => visit(ids, score - VARIANT_PENALTY)
     yield* this.#vocabularies[column]!.find(typed, visit)
-    if (usual === undefined) return
     if (usual !== typed) yield* this.#vocabularies[column]!.find(usual, visitVariant)
     yield* this.#variants[column]!.find(usual, visitVariant)
   }

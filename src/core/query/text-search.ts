@@ -36,7 +36,6 @@ export class TextSearch {
   constructor(
     options: SearchOptions,
     refuse: (name: string, value: unknown, why: string) => never,
-    isLiteral = false,
   ) {
     if (!isObject(options)) refuse('search', options, 'use an object with text and fields')
     const { text, fields, typos = false, ...others } = options
@@ -49,11 +48,11 @@ export class TextSearch {
     if (typeof typos !== 'boolean') refuse('search.typos', typos, 'use true or false')
     const words = [...new Set(wordsOf(folded(text)))].sort().sort((a, b) => b.length - a.length)
     if (words.length > MAX_WORDS) refuse('search.text', text, `use at most ${MAX_WORDS} words`)
-    this.words = words.map((word) => new SearchWord(word, typos, isLiteral))
+    this.words = words.map((word) => new SearchWord(word, typos))
     this.fields = [...new Set(fields.map(canonical))]
     const phrase = withSingleSpaces(normalised(folded(text)))
-    this.#phrase = isLiteral || phrase === (wordsOf(phrase)[0] ?? phrase) ? undefined : phrase
-    this.signature = JSON.stringify({ words, phrase, fields: this.fields, typos, isLiteral })
+    this.#phrase = phrase === (wordsOf(phrase)[0] ?? phrase) ? undefined : phrase
+    this.signature = JSON.stringify({ words, phrase, fields: this.fields, typos })
   }
 
   matches(fields: Fields): boolean {

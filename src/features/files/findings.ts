@@ -11,8 +11,6 @@ const MAX_NAMED = 5
 const REMEDIES: Readonly<Record<string, string>> = {
   SKERRY_FILE_TOO_LARGE: 'Raise --max-file-bytes at the leader.',
   SKERRY_FILES_FULL: 'Make room on the disk of the leader.',
-  // A leader of 0.8.0 with its store on Redis answers this.
-  SKERRY_FILES_UNAVAILABLE: 'The leader keeps no files, since its store is on Redis.',
   SKERRY_FORBIDDEN: 'Give this node the permissions write and delete on the path, at the leader.',
   SKERRY_FILE_DAMAGED: 'Its bytes are damaged on this node: put the file again.',
   SKERRY_FILE_FAILED: 'Its bytes are gone from this node, or a disk fails: put the file again.',

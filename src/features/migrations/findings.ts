@@ -6,15 +6,11 @@ import type { Backfill } from './backfill.ts'
 
 const MAX_NAMED_PATHS = 3
 
-export function describeOutdated(route: readonly string[]): string {
-  return `${route.at(-1)}, or a node behind it, was last seen with a release before 0.5.0, where a permission on a retired field can match all entries`
-}
-
-/** Reports a failing backfill, unconverted entries, and peers with other steps or an outdated release. */
+/** Reports a failing backfill, unconverted entries, and peers with other steps. */
 export function migrationFindings(
   node: string,
   backfill: Backfill,
-  { gossip: { linkedPeers }, routeToOutdated }: Fleet,
+  { gossip: { linkedPeers } }: Fleet,
 ): Finding[] {
   const findings: Finding[] = []
   const add = (says: string, advice: string, paths?: string[]) =>
@@ -38,10 +34,7 @@ export function migrationFindings(
       paths,
     )
   }
-  const reports = backfill.report()
-  if (routeToOutdated && reports.some(({ oldFields }) => oldFields.some(({ retired }) => retired)))
-    add(`has retired a field, but ${describeOutdated(routeToOutdated)}.`, 'Upgrade that node.')
-  for (const { pattern, checksum } of reports) {
+  for (const { pattern, checksum } of backfill.report()) {
     const differing = linkedPeers.filter(({ report, received }) => {
       const theirs = report.migrations?.find((each) => each.pattern === pattern)
       // A peer that only pulls the pattern, or does not share it, needs no steps.

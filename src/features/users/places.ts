@@ -7,13 +7,6 @@ interface Placed {
   readonly roles?: readonly string[] | undefined
 }
 
-/** The node that gets a part. */
-export interface Recipient {
-  readonly place: string | undefined
-  /** False or absent for release 0.8.0, which would refuse a whole list for the verb `history`. */
-  readonly knowsHistory?: boolean
-}
-
 /** The users and tokens that a node can hand to its followers, in the form of a token file. */
 export interface SharedUserList {
   readonly roles?: Readonly<Record<string, readonly object[]>>
@@ -46,7 +39,7 @@ export function unmatched(patterns: readonly string[], places: readonly string[]
 export class Parts {
   readonly #list: SharedUserList
   readonly #hash: Env['hash']
-  readonly #digests = new Map<string, string>()
+  readonly #digests = new Map<string | undefined, string>()
 
   constructor(list: SharedUserList, hash: Env['hash']) {
     this.#list = list
@@ -54,7 +47,7 @@ export class Parts {
   }
 
   /** Returns the part for a place as JSON, unaffected by changes at other places. Without a place, it has no users. */
-  textOf({ place, knowsHistory }: Recipient): string {
+  textOf(place: string | undefined): string {
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -68,19 +61,11 @@ export class Parts {
     const tokens = within(this.#list.tokens)
     const used = new Set([...people, ...tokens].flatMap(({ roles = [] }) => roles))
     const roles = Object.fromEntries([...used].map((name) => [name, this.#list.roles![name]]))
-    return JSON.stringify({ place, roles, people, tokens }, knowsHistory ? undefined : omitHistory)
+    return JSON.stringify({ place, roles, people, tokens })
   }
 
-  digestOf(recipient: Recipient): string {
-    const key = JSON.stringify([recipient.place, recipient.knowsHistory === true])
-    if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
-    return this.#digests.get(key)!
+  digestOf(place: string | undefined): string {
+    if (!this.#digests.has(place)) this.#digests.set(place, this.#hash(this.textOf(place)))
+    return this.#digests.get(place)!
   }
-}
-
-/** A replacer for `JSON.stringify`. A role or a field of a condition may be named `verbs` too, but lists no verbs. */
-function omitHistory(name: string, value: unknown): unknown {
-  return name === 'verbs' && Array.isArray(value)
-    ? value.filter((verb) => verb !== 'history')
-    : value
 }

@@ -4,6 +4,7 @@ import type { State } from '../../state/state.ts'
 import type { Store } from '../../store/store.ts'
 import type { Logger } from '../log.ts'
 import { DeviceList } from './list.ts'
+import { OutdatedClients } from './outdated-clients.ts'
 import type { DeviceSocket } from './recovery/channel.ts'
 import { diagnosePause, resumeActions } from './recovery/paused-actions.ts'
 import { DeviceRecovery } from './recovery/recovery.ts'
@@ -26,6 +27,7 @@ export class Devices {
   readonly list: DeviceList
   readonly refused: RefusedWrites
   readonly recovery: DeviceRecovery
+  readonly outdated: OutdatedClients
   readonly #state: State
   readonly #store: Store
 
@@ -39,6 +41,7 @@ export class Devices {
       warnOf('the reports of refused writes could not be read'),
     )
     this.list = new DeviceList(store, env, warnOf('the list of devices could not be saved'))
+    this.outdated = new OutdatedClients(env)
     const failed = warnOf('the records for a recovery from devices are unavailable')
     this.recovery = new DeviceRecovery({ state, store, env, failed, files }, this.list, isAlone)
   }
@@ -57,7 +60,9 @@ export class Devices {
 
   diagnose(): Diagnosis {
     const { findings = [] } = this.recovery.diagnose()
-    return { findings: [...findings, ...diagnosePause(this.#store.nodeId, this.#state.parts)] }
+    const { nodeId } = this.#store
+    const pause = diagnosePause(nodeId, this.#state.parts)
+    return { findings: [...findings, ...pause, ...this.outdated.diagnose(nodeId)] }
   }
 
   /** @param findPeers lists the peers that may have lost entries */

@@ -1,6 +1,7 @@
 import { isIPv6 } from 'node:net'
 import { hostname } from 'node:os'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { CLIENT_PROTOCOL } from '../../core/protocol/greeting.ts'
 import type { IncomingMessage } from 'node:http'
 
 /** The URL path at which other nodes open WebSockets for replication. */
@@ -66,6 +67,12 @@ export function targetPath(target: string): string {
 export function targetQuery(target: string): URLSearchParams {
   const query = target.indexOf('?')
   return new URLSearchParams(query === -1 ? '' : target.slice(query + 1))
+}
+
+/** True if a request target is the socket of clients, and names no protocol that this node speaks. */
+export function isOutdatedClient(target: string): boolean {
+  if (!target.startsWith(LIVE_PATH, 1) || targetPath(target) !== LIVE_PATH) return false
+  return !(Number(targetQuery(target).get('protocol')) >= CLIENT_PROTOCOL)
 }
 
 /** True for an address that binds all interfaces. */

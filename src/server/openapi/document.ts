@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { SkerryError } from '../../core/errors.ts'
 import type { ActionDescription } from '../../state/rules/actions.ts'
 import type { Asked, Authenticator } from '../access/access.ts'
+import { PROTOCOL_QUERY } from '../../core/protocol/greeting.ts'
 import { LINK_PATH, LIVE_PATH } from '../http/address.ts'
 import type { Feature } from '../feature.ts'
 import { type Answer, type Operation, ref, type Schema } from '../operation.ts'
@@ -33,7 +34,7 @@ const webSockets = {
     summary: 'A path or glob: a snapshot, then patches.',
     manual: 'docs/reference/sockets.md',
   },
-  [`/${LIVE_PATH}`]: {
+  [`/${LIVE_PATH}${PROTOCOL_QUERY}`]: {
     summary: 'Many subscriptions, reads and writes on one socket.',
     manual: 'docs/reference/sockets.md',
   },

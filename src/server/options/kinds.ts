@@ -1,5 +1,4 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { type Removed, removedError } from '../../core/removed.ts'
 import { assertKey } from '../../core/path.ts'
 import { checkLocalPath } from '../../core/local-path.ts'
 import { placeholderMistake } from '../../core/mistakes/placeholder.ts'
@@ -45,18 +44,6 @@ export const toggle: Kind<boolean, boolean> = {
   ...value('true or false', (given) => typeof given === 'boolean'),
   schema: { type: 'boolean' },
   parse: (given) => (given === 'true' || given === 'false' ? given === 'true' : given),
-}
-
-/** Defines a toggle that can't be turned off. `false` fails with the upgrade step of `removed`. */
-export function alwaysOn(removed: Removed): Kind<boolean, boolean> {
-  return {
-    ...toggle,
-    schema: { const: true },
-    read(name, given) {
-      if (given === false) throw removedError(removed, `${name}: false`)
-      return toggle.read(name, given)
-    },
-  }
 }
 
 export function whole(

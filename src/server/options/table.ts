@@ -17,7 +17,6 @@ import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
 import { ages } from './evict.ts'
 import { key } from './keys.ts'
 import {
-  alwaysOn,
   byPath,
   directory,
   keyedByPattern,
@@ -221,11 +220,6 @@ const data = group('Data', {
     kind: value<boolean>('true or false', (given) => typeof given === 'boolean'),
     text: 'Refuse actions and transactions [during a recovery](operate/backup.md#recover-the-work-of-actions), or with `false` never.',
     unset: 'after a known loss',
-  },
-  strict: {
-    kind: alwaysOn('strict: false'),
-    text: 'Has no effect, since [mistaken calls](reference/mistakes.md) are always refused.',
-    default: true,
   },
   static: {
     kind: toggle,

@@ -84,7 +84,6 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
 ])
 
 const CLOSED_FOR_NONSENSE = 1008
-const CLOSED_FOR_CLOCK = 1012
 const CLOSED_FOR_LOSS = 1012
 const CLOSED_FOR_SLOWNESS = 1013
 
@@ -179,14 +178,9 @@ class LiveSocket {
   constructor(context: LiveContext, peer: Peer, clockChecks: Ticker) {
     this.#context = context
     this.#clockChecks = clockChecks
-    this.#deviceClock = new DeviceClock(context.store, context.env, {
-      isBusy: () => this.#inFlight > 0 || !this.#inbox.isEmpty || this.#outbox.bufferedBytes > 0,
-      notify: () => this.#send(0, CLOCK_NOTICE),
-      close: () => {
-        this.#outbox.flush()
-        peer.socket.close(CLOSED_FOR_CLOCK, "the node's clock was set; connect again")
-      },
-    })
+    this.#deviceClock = new DeviceClock(context.store, context.env, () =>
+      this.#send(0, CLOCK_NOTICE),
+    )
     this.#peer = peer
     const { socket, stream } = peer
     this.#remote = (stream as Partial<Socket>).remoteAddress
@@ -291,7 +285,7 @@ class LiveSocket {
         if (counting === undefined) return this.#resultOf(request, room)
         return counting.then(() => this.#resultOf(request, room))
       }
-      const result = await (request.op === 'deliver' ? this.#deliver(run) : run())
+      const result = await (request.op === 'deliver' ? this.#watchedClock().deliver(run) : run())
       // These answers must not overtake the changes that came before them.
       if (WRITES.has(request.op) || request.op === 'compare') {
         const relaying = this.#context.state.waitForRelays(this.#connection.caller)
@@ -351,12 +345,6 @@ class LiveSocket {
     })
   }
 
-  async #deliver<T>(run: () => T | Promise<T>): Promise<T | undefined> {
-    const result = await this.#watchedClock().deliver(run)
-    if (result === undefined) void turnEnd().then(() => this.#deviceClock.check())
-    return result
-  }
-
   /** Begins to look for steps of this node's time, since the client dates its writes by it. */
   #watchedClock(): DeviceClock {
     if (!this.#isDevice && !this.#isClosed)
@@ -378,7 +366,7 @@ class LiveSocket {
           this.#outbox.cuts = true
           break
         case 'time':
-          this.#watchedClock().measured(ping.wantsNotices)
+          this.#watchedClock().measured()
           answer = () => `${store.time()}`
           break
         case 'device':

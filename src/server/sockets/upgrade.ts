@@ -10,7 +10,8 @@ import {
   type Principal,
   type Session,
 } from '../access/access.ts'
-import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
+import type { OutdatedClients } from '../devices/outdated-clients.ts'
+import { isOutdatedClient, LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/frame.ts'
 import { clientOf, ClientCounts } from '../access/client.ts'
 import { LINK_PERMISSION } from '../access/policy.ts'
@@ -60,6 +61,7 @@ export class Upgrades {
   readonly #targets: SocketTargets
   readonly #accessControl: AccessControl
   readonly #bounds: SocketBounds
+  readonly #outdated: OutdatedClients
   readonly #perClient: ClientCounts
   readonly #links = webSockets(MAX_FRAME_BYTES)
   readonly #clients = webSockets(MAX_CLIENT_MESSAGE_BYTES)
@@ -69,10 +71,16 @@ export class Upgrades {
   #stopping = false
   #emptied: () => void = () => undefined
 
-  constructor(targets: SocketTargets, accessControl: AccessControl, bounds: SocketBounds) {
+  constructor(
+    targets: SocketTargets,
+    accessControl: AccessControl,
+    bounds: SocketBounds,
+    outdated: OutdatedClients,
+  ) {
     this.#targets = targets
     this.#accessControl = accessControl
     this.#bounds = bounds
+    this.#outdated = outdated
     this.#perClient = new ClientCounts(bounds.maxSocketsPerClient)
   }
 
@@ -109,6 +117,7 @@ export class Upgrades {
     const { maxSockets } = this.#bounds
     if (this.#open.size + this.#pending > maxSockets) throw skerryError('SOCKETS_FULL', maxSockets)
     const { request } = upgrade
+    if (isOutdatedClient(request.url!)) return this.#refuseOutdated(request)
     const pattern = targetPath(request.url!)
     const principal = await this.#accessControl.admit(
       request,
@@ -123,6 +132,14 @@ export class Upgrades {
     upgrade.stream.once('close', () => this.#perClient.release(client))
     if (pattern === LINK_PATH) await this.#admitLink({ ...upgrade, principal, client })
     else this.#route({ ...upgrade, principal, client }, pattern)
+  }
+
+  /** Answers 426 whatever the token is, since a new sign-in would not help. Only admitted callers are counted. */
+  async #refuseOutdated(request: IncomingMessage): Promise<never> {
+    const principal = await this.#accessControl.admit(request, 'pages').catch(() => undefined)
+    if (principal)
+      this.#outdated.record(clientOf(principal, request.socket.remoteAddress), principal)
+    throw skerryError('CLIENT_OUTDATED')
   }
 
   /** A link waits for its turn before the upgrade, since the time limits of its handshake begin there. */
@@ -147,6 +164,7 @@ export class Upgrades {
   #route(upgrade: Admitted, pattern: string): void {
     const { principal, client: caller } = upgrade
     if (pattern === LIVE_PATH) {
+      this.#outdated.remove(caller)
       this.#accept(this.#live, upgrade, (socket) =>
         this.#targets.live.add(socket, upgrade.stream, principal),
       )

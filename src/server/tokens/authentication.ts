@@ -28,7 +28,7 @@ import { TokenFileCache } from './file-cache.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
 import type { Store } from '../../store/store.ts'
-import { TOKEN_EXPIRED, withReason } from '../../core/error-reasons.ts'
+import { withReason } from '../../core/error-reasons.ts'
 
 /** Tokens that come from neither the token file nor an identity provider: those of the leader, and of sign-ins. */
 export interface TokenSource {
@@ -232,7 +232,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
           )
         : this.#admit(found)
     }
-    const why = principal === undefined ? 'unknown token' : `the token ${TOKEN_EXPIRED}`
+    const why = principal === undefined ? 'unknown token' : 'the token has expired'
     const refusal = skerryError('UNAUTHENTICATED', why)
     return this.#asAnonymous(withReason(principal && 'token-expired', refusal))
   }

@@ -1,5 +1,4 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
-import { PERMISSIONS_CHANGED, TOKEN_EXPIRED } from '../../core/error-reasons.ts'
 import type { Open, Principal } from '../access/access.ts'
 
 /**
@@ -7,8 +6,8 @@ import type { Open, Principal } from '../access/access.ts'
  */
 const LOOK_MS = 5_000
 
-const EXPIRED = `the token ${TOKEN_EXPIRED}; connect again with a new one`
-const WITHDRAWN = `the token was revoked, or ${PERMISSIONS_CHANGED}`
+const EXPIRED = 'the token has expired; connect again with a new one'
+const WITHDRAWN = 'the token was revoked, or its rights have changed'
 
 /** A client or peer connection that was authenticated by a token. */
 export interface Tracked {

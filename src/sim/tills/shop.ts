@@ -147,11 +147,7 @@ export class ShopSession {
     shop.sessions.add(this)
     const { store } = shop.node
     const env = { monotonicMs: () => world.nowMs }
-    this.#clock = new DeviceClock(store, env, {
-      isBusy: () => false,
-      notify: () => peer.send(`0\n${CLOCK_NOTICE}`),
-      close: () => this.close(),
-    })
+    this.#clock = new DeviceClock(store, env, () => peer.send(`0\n${CLOCK_NOTICE}`))
     this.#isOver = () => !shop.node.serving || shop.node.store !== store
     const check = (): void => {
       if (this.#isOver()) this.close()
@@ -209,7 +205,7 @@ export class ShopSession {
     const path = patternOf(target)
     const { store } = this.#shop.node
     const state = this.#shop.node.state!
-    if (op === 'ping' && path === 'time') this.#clock.measured(request.version === 'steps')
+    if (op === 'ping' && path === 'time') this.#clock.measured()
     if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
     if (op === 'deliver') return this.#deliver(request, splitFields(text).get('data')!)
     const permissions = this.#shop.conditionsOf(this.#user, 'read', path)
@@ -249,7 +245,7 @@ export class ShopSession {
     return 'null'
   }
 
-  async #deliver({ client, stops }: Request, json: string): Promise<string> {
+  async #deliver({ client }: Request, json: string): Promise<string> {
     const [shop, name] = [this.#shop, this.#user]
     const conditions = (verb: DataVerb, path: string) => shop.conditionsOf(name, verb, path)
     const may = (verb: DataVerb, path: string) =>
@@ -258,7 +254,7 @@ export class ShopSession {
         ? shop.readableBy(name).some((glob) => covers(glob, path))
         : shop.mayWrite(name, path))
     const by = { name, authenticated: true, may, conditions }
-    const items = readDelivery(json, by, stops)
+    const items = readDelivery(json, by)
     for (const write of items.flat()) shop.onDelivery(name, write.path, write.data, write)
     const refusals = items.map((item) =>
       [item].flat().every(({ path }) => shop.mayWrite(name, path))
@@ -280,6 +276,5 @@ interface Request {
   readonly path?: string
   readonly version?: string
   readonly client?: string
-  readonly stops?: boolean
   readonly data?: Question[]
 }

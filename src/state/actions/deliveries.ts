@@ -55,7 +55,7 @@ export class CallDeliveries {
       const delivered = results.length - before
       at += delivered
       // If this answer is lost, the call comes again, and must still precede the later writes.
-      if (writes[at - 1]!.stops && typeof results.at(-1) !== 'string') return false
+      if (typeof results.at(-1) !== 'string') return false
       // After a conflict, further groups would probably run their functions in vain too.
       mayGroup &&= delivered >= fresh.length
     }

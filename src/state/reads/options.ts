@@ -12,7 +12,7 @@ const READ_OPTIONS = {
 }
 
 /** The options that a node adds to a caller's query, or that it passes on from a client's request. */
-const NODE_OPTIONS = ['within', 'anyOf', 'isLiteral', 'count', NEWER_NODE]
+const NODE_OPTIONS = ['within', 'anyOf', 'count', NEWER_NODE]
 
 const ALL_OPTIONS = [...READ_OPTIONS.list, ...READ_OPTIONS.count, ...NODE_OPTIONS]
 

@@ -1,7 +1,6 @@
 import { compare } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
-import { removedError } from '../../core/removed.ts'
 import { isRecord } from '../../core/value.ts'
 import type { Filter, Filters } from './filters.ts'
 import type { Limit } from './limit.ts'
@@ -111,7 +110,6 @@ const limitChecks: Record<keyof Limit, Check> = {
 
 function assertLimit(name: string, limit: unknown): void {
   if (!isRecord(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
-  if ('order' in limit) throw removedError('limit.order', `${name}.order`)
   assertParts(name, limit, limitChecks)
   const { count, countOf, maxAgeMs } = limit
   if (count === undefined && countOf === undefined && maxAgeMs === undefined) {

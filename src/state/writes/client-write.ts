@@ -10,8 +10,6 @@ export interface ClientWrite extends ReceivedWrite {
   readonly by?: Writer | undefined
   /** True if the client has marked it as the call of an action. */
   readonly isMarked?: boolean
-  /** True if its delivery ends here, should it be a call that gets an error. Clients of 0.8.0 need every answer. */
-  readonly stops?: boolean
   /** Set for a recovered copy. It is overruled unless the entry still has the timestamp `over`, or is still missing. */
   readonly recovered?: {
     readonly created: bigint
@@ -71,15 +69,15 @@ export function withCause(error: SkerryError, { needsEntry }: ClientWrite): Sker
  * Parses the writes and batches that an offline client has sent, and gives each its writer.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
-export function readDelivery(json: string, by?: Writer, stops = false): DeliveryItem[] {
+export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   const items = deliveryIn(json).map(withoutGuess)
-  for (const write of items.flat()) Object.assign(write, { by, stops })
+  for (const write of items.flat()) Object.assign(write, { by })
   return items
 }
 
 /**
- * Delivers the items that their user may write, and returns the results in the order of all items. They end at a call
- * that stops the delivery.
+ * Delivers the items that their user may write, and returns the results in the order of all items. They end at the
+ * first call that gets an error.
  * @param refusals for each item, the error if its user lacks a permission
  */
 export async function deliverAllowed(
@@ -87,9 +85,7 @@ export async function deliverAllowed(
   refusals: readonly (SkerryError | undefined)[],
   deliver: (allowed: DeliveryItem[]) => Promise<DeliveryResult[]>,
 ): Promise<DeliveryResult[]> {
-  const stop = items.findIndex(
-    (item, at) => refusals[at] && !Array.isArray(item) && item.isMarked && item.stops,
-  )
+  const stop = items.findIndex((item, at) => refusals[at] && !Array.isArray(item) && item.isMarked)
   const reached = stop < 0 ? items : items.slice(0, stop + 1)
   const allowed = reached.filter((_item, at) => !refusals[at])
   const delivered = await deliver(allowed)
@@ -125,7 +121,7 @@ export function resultsJson(
 ): string {
   const answers = results.map((result, at): DeliveredAnswer => {
     const item = items[at]
-    // A tab of an earlier release drops the guess of an overruled batch too.
+    // The outcome is that of the device's guess, which the action's own writes replace.
     if (item && 'isMarked' in item && typeof result === 'string')
       return {
         outcome: 'overruled',

@@ -337,9 +337,7 @@ function aboutItself(report: NodeReport, { restricted, peer, session }: Link): N
   const migrations = report.migrations?.filter(({ pattern }) =>
     session?.keys.some((shared) => intersect(shared, pattern)),
   )
-  // The route keeps its length, whose limit ends a cycle through hidden nodes.
-  const route = report.routeToOutdated?.map((id) => (id === peer!.nodeId ? id : report.id))
-  const hidden = { peers: [], onlyHere: undefined, filesToFetch: undefined, routeToOutdated: route }
+  const hidden = { peers: [], onlyHere: undefined, filesToFetch: undefined }
   return { ...report, ...hidden, othersLinkedMs, findings, migrations }
 }
 

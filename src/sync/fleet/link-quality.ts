@@ -9,7 +9,7 @@ const MAX_LOSSES = 100
 const LATE_SECONDS = 30
 
 /** Error codes of closed connections that don't indicate a network problem. */
-const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
+const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_)/
 
 /** Tracks each peer's recent link losses, and for how long it has lagged. */
 export class LinkQuality {

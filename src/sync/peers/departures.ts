@@ -1,7 +1,7 @@
 import { pack } from '../../core/codec.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
-import { nullable, record, stamp, text, texts } from '../protocol/fields.ts'
+import { nullable, record, stamp, text } from '../protocol/fields.ts'
 import { DurableMap, readDecodedMetadata } from '../protocol/records.ts'
 
 /** The last known state of a peer, recorded when its connection ended. */
@@ -14,16 +14,14 @@ export interface Departure {
   readonly report?: string | undefined
   /** The id of a different node that later answered at the departed node's address. */
   readonly replacedBy?: string | undefined
-  /** The route in the peer's last report. It is saved on arrival, since the next start needs it even after a crash. */
-  readonly routeToOutdated?: readonly string[] | undefined
 }
 
+/** A stored record may have a fifth field, which is no longer read. A new field must not take its place. */
 const DEPARTURE = record<Departure>({
   ended: nullable(stamp),
   clockOffset: nullable(stamp),
   report: nullable(text),
   replacedBy: nullable(text),
-  routeToOutdated: nullable(texts),
 })
 
 /** The durable record of how each node's last link ended, by node id. The status shows it while the node is away. */

@@ -95,7 +95,7 @@ const firstHello = record<Pick<Body<'hello'>, keyof typeof FIRST_HELLO>>(FIRST_H
 const hello: Field<Body<'hello'>> = {
   write: (m) => [
     ...(firstHello.write(m) as Packable[]),
-    // A node of 0.8.0 sends large data in parts only to a peer that sets this field.
+    // No node reads this field, but the later ones are found by their place.
     true,
     m.reports === true,
     m.features,

@@ -30,22 +30,16 @@ test('a list that is kept offline syncs after a reload, until its name gets othe
   ])
 })
 
-test.each([
-  ['n', true],
-  ['n:asc', false],
-])(
-  'a list that was read by %s is complete only if it is after a reload',
-  async (orderBy, complete) => {
-    const [line, device] = [await lineTo(await runningNode()), tablet()]
-    let client = await device.start(line)
-    await client.list('dock/*', { orderBy })
-    line.cut()
-    await client.sync.keep('dock', ['dock/*'])
-    expect(client.sync.state.kept).toEqual({ dock: { complete } })
-    client = await device.start()
-    await expect.poll(() => client.sync.state.kept).toEqual({ dock: { complete } })
-  },
-)
+test.each(['n', 'n:desc'])('a list that was read by %s can be kept offline', async (orderBy) => {
+  const [line, device] = [await lineTo(await runningNode()), tablet()]
+  let client = await device.start(line)
+  await client.list('dock/*', { orderBy })
+  line.cut()
+  await client.sync.keep('dock', ['dock/*'])
+  expect(client.sync.state.kept).toEqual({ dock: { complete: true } })
+  client = await device.start()
+  await expect.poll(() => client.sync.state.kept).toEqual({ dock: { complete: true } })
+})
 
 test('a release spares the lists of other names, and pending writes', async () => {
   const [node, device] = [await runningNode(), tablet()]
@@ -106,7 +100,6 @@ test('an invalid list is refused, and changes nothing', async () => {
     ['pier/**'],
     ['../*'],
     [{ glob: 'pier/*', where: { n: { less: 1 } } }],
-    [{ glob: 'pier/*', where: { 'tags:keys': { has: 'a' } } }],
     [{ glob: 'pier/*', index: 'due' }],
     [{ glob: 'pier/*', index: ['due:asc'] }],
     [{ glob: 'pier/*', index: 'a b c d e f g h'.split(' ') }],
@@ -147,20 +140,41 @@ test('the indexes of queries displace no declared one', async () => {
   expect((await browser.indexed()).join(' ')).toBe('code b c d e f g h')
 })
 
-test('no query is saved that a tab of 0.5.0 would fail on', async () => {
-  const [node, browser] = [await runningNode(), browserOn(undefined, { keep: [] })]
-  const tab = browser.open(node.url)
-  for (const options of [
-    { orderBy: 'n' },
-    { orderBy: 'n:asc' },
-    { where: { $or: [{ 'n:keys': { has: 'a' } }] } },
-  ])
-    await tab.list(KEPT, options)
-  await tab.close()
-  const targets = (await browser.rows()).flatMap((row) =>
-    'coverage' in row ? row.coverage.target : [],
-  )
-  expect(targets).toEqual([`${KEPT}\n{"orderBy":"n"}`])
+test.for([
+  [{ orderBy: 'n' }, ['1', '2']],
+  [{ orderBy: 'n:desc' }, ['2', '1']],
+  [{ where: { 'tags:keys': { has: 'urgent' } } }, ['2']],
+  [{ search: { text: 'paint', fields: ['title'] } }, ['1']],
+] as const)('after an offline reload, a list by %j is complete', async ([options, indexes]) => {
+  const node = await runningNode()
+  await node.state.set('jobs/1', { n: 1, title: 'Paint', tags: { urgent: false } })
+  await node.state.set('jobs/2', { n: 2, title: 'Mend', tags: { urgent: true } })
+  const device = tablet()
+  const online = await device.start(await lineTo(node))
+  await online.list('jobs/*', options)
+  await online.close()
+  const list = await (await device.start()).list('jobs/*', options)
+  expect(list.map(({ index }) => index)).toEqual(indexes)
+  expect(list.complete).toBe(true)
+})
+
+test('a synced list can have a condition on the keys of an object', async () => {
+  const node = await runningNode()
+  await node.state.set('jobs/1', { tags: { urgent: true, wet: true } })
+  await node.state.set('jobs/2', { tags: { urgent: true } })
+  await node.state.set('jobs/3', { tags: { wet: true } })
+  const browser = browserOn(undefined, { keep: [] })
+  const where = { 'tags:keys': { has: 'urgent' } }
+  const first = browser.open(node.url)
+  await first.sync.keep('urgent', [{ glob: 'jobs/*', where }])
+  await first.sync.caughtUp()
+  await node.state.patch('jobs/2', { tags: { urgent: false } })
+  await node.state.patch('jobs/3', { tags: { urgent: true } })
+  await first.sync.caughtUp()
+  await first.close()
+  const list = await browser.open(NOWHERE).list('jobs/*', { where, orderBy: '$path' })
+  expect(list.map(({ index }) => index)).toEqual(['1', '3'])
+  expect(list.complete).toBe(true)
 })
 
 test('a watch is unavailable only while neither the device nor a node has its list', async () => {

@@ -263,7 +263,7 @@ describe('the storage of a user', () => {
 
   test('is not used online by a connection that ends before the node has sent its time', async () => {
     const { client, socket } = await scriptedClient({ offline: true })
-    await socket().say(0, { hello: { ...HELLO, presence: true, maxClockDriftMs: 1 }, time: NOW })
+    await socket().say(0, { hello: { ...HELLO, stops: true, maxClockDriftMs: 1 }, time: NOW })
     expect(client.sync.state.online).toBe(false)
     await socket().end()
     expect(await client.set('a', 1)).toMatchObject({ outcome: 'pending' })

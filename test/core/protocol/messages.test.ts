@@ -26,7 +26,7 @@ const UNUSUAL = [
   `"op":"ping","data":{"count":1,"deviceIds":["${ID}","short"]}`,
   '"op":"ping","path":"device"',
   '"op":"ping","path":"device","data":{"appVersion":""}',
-  '"op":"ping","path":"strict","data":[]',
+  '"op":"ping","path":"other","data":[]',
   '"op":"patch","path":"notes/1","data":[1]',
   '"op":"set","path":"notes/1","data":1,"ifMatch":"*"',
   '"op":"compare","path":"notes/*","data":[["8",0]]',
@@ -56,7 +56,6 @@ test('the messages of client and node are as recorded', async () => {
   await client.set('notes/1', { text: 'one', views: 0 })
   await record('greeting', '"hello"')
   await record('ping: cut long messages', '"path":"pieces"')
-  await record('ping: refuse mistakes', '"path":"strict"')
   await record("ping: the app's version", '"path":"device"')
   await record('set', '"op":"set"')
   await client.patch('notes/1', { text: 'two' }, { commit: 'ONE', commitTimeoutMs: 1000 })
@@ -126,7 +125,7 @@ test('the messages of client and node are as recorded', async () => {
   await record('recover: offer', '"path":"offer"', '"result"')
   await record('recover: report', '"path":"report"', '"result"')
 
-  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live?protocol=2`)
   onTestFinished(() => socket.close())
   await once(socket, 'message')
   await node.state.set('notes/1', { text: 'new' })

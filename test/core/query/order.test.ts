@@ -68,7 +68,9 @@ test('a mistaken order is refused, or gets a hint', async () => {
   for (const [options, advice] of mistakes)
     await expect(client.list('tasks/*', options)).rejects.toThrow(advice)
   const after = { path: 'tasks/a', created: 1n }
-  await expect(state.text.list('tasks/*', { orderBy, after })).rejects.toThrow('newer than 0.5.0')
+  await expect(state.text.list('tasks/*', { orderBy, after })).rejects.toThrow(
+    'use an entry of a list in this order',
+  )
   expect((await client.list('tasks/*', { orderBy: 'priority,due' })).hints![0]).toContain(orderBy)
   // @ts-expect-error -- a task has no rank
   const { hints } = await client.list<Task>('tasks/*', { orderBy: 'rank:asc,date:asc' })

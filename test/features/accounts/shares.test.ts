@@ -51,7 +51,7 @@ test("a user's 101st session replaces the one that was used least recently, and 
 test("a user's 201st socket is refused, and another user's is not", async () => {
   const app = await startApp()
   const open = async ({ token }: Visitor) => {
-    const socket = new WebSocket(`${app.url}/_skerry/live`, ['bearer', token])
+    const socket = new WebSocket(`${app.url}/_skerry/live?protocol=2`, ['bearer', token])
     onTestFinished(() => socket.terminate())
     await once(socket, 'message')
   }

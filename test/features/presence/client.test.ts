@@ -44,7 +44,7 @@ test('too large a state hides its member until one fits', async () => {
 
 test('a client has one state in flight, and joins again when the node has replaced it', async () => {
   const { client, socket } = await scriptedClient()
-  await socket().greet({ presence: true })
+  await socket().greet()
   const room = presence(client, ROOM, 0)
   for (const n of [1, 2, 3]) room.set(n)
   await socket().say(1, { members: [], snapshot: true, refused: null })

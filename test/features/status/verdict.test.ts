@@ -267,7 +267,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
       sync: { waiting: [], outdated: [{ peer: 'oban' }] },
     },
     [
-      'now outdated: oban runs Skerry 0.6.0 or older, so office refuses to link with it. [What to do]',
+      'now outdated: oban runs Skerry 0.8.0 or older, so office refuses to link with it. [What to do]',
     ],
   ],
   [

@@ -44,7 +44,7 @@ test.each([
 
 test('a socket is refused under a foreign host name, as a request is', async () => {
   const { url } = await runningNode()
-  for (const path of ['a', '_skerry/live', '_skerry/link'])
+  for (const path of ['a', '_skerry/live?protocol=2', '_skerry/link'])
     expect(await refusal(url, path, { host: 'other.example' })).toEqual({
       status: 403,
       code: 'SKERRY_HOST_REFUSED',

@@ -70,7 +70,7 @@ export class BoxOffice extends Shop {
       restart: end,
     })
     return this.alter({
-      greeting: { alone: true, recovers: true, position, seals: true, stops: true },
+      greeting: { alone: true, recovers: true, position, seals: true },
       serve: (text) => {
         const request = parseRequest(text)
         for (const ping of request.op === 'ping' ? meaningsOf(request) : [])

@@ -170,7 +170,7 @@ test.each<[string, Partial<TokenFile>]>([
   expect(warnings.join()).not.toContain('no rule')
   expect(await statusWith(office, await sign({ organization: 7 }))).toBe(403)
   expect(warnings.join()).toMatch(/no rule in 'claims'.*\/claims\/3/)
-  const { socket, first } = await new Caller(office, 'ada', token).open('/_skerry/live')
+  const { socket, first } = await new Caller(office, 'ada', token).open('/_skerry/live?protocol=2')
   expect(first).toContain('"roles":["editor:red"]')
   await Promise.all([once(socket, 'close'), change(edit)])
   expect(await statuses()).toEqual([200, 403, 403])

@@ -97,7 +97,7 @@ test('a page of an allowed origin can read the 401 with which a node refuses its
   const server = await runningNode({ tokenFile, allowedOrigins: [origin] })
   const ask = async (asked: string): Promise<[boolean, string | null]> => {
     const headers = { origin, authorization: `Bearer ${asked}` }
-    const answer = await fetch(`${server.url}/_skerry/live`, { headers })
+    const answer = await fetch(`${server.url}/_skerry/live?protocol=2`, { headers })
     return [answer.status === 401, answer.headers.get('access-control-allow-origin')]
   }
   expect(await ask('wrong-0123456789abcdef')).toEqual([true, origin])

@@ -155,7 +155,7 @@ test('a socket outlasts a renewal that cannot be checked, and ends with one that
   const principalOf = vi.spyOn(Jwt.prototype, 'principalOf')
   onTestFinished(() => principalOf.mockRestore())
   const caller = new Caller(node, 'ada')
-  const { socket } = await caller.open('/_skerry/live')
+  const { socket } = await caller.open('/_skerry/live?protocol=2')
   socket.send(`bearer ${await signed()}`)
   await expect
     .poll(() => principalOf.mock.settledResults, { interval: 2 })

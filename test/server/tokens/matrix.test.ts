@@ -152,7 +152,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
 const SOCKETS: Record<string, string> = {
   '': KNOWN,
   'users/*': READERS,
-  '_skerry/live': KNOWN,
+  '_skerry/live?protocol=2': KNOWN,
   '_skerry/link': 'caretaker edge operator',
   'pivot/status': 'operator',
 }
@@ -250,7 +250,7 @@ describe('access by caller and entry point', () => {
     const { url } = await start()
     const seen = Object.fromEntries(OPERATIONS.map((op) => [op, [] as string[]]))
     for (const name of Object.keys(CALLERS)) {
-      const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`, {
+      const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live?protocol=2`, {
         headers: headersOf(name),
       })
       const answers = new Map<number, string>()

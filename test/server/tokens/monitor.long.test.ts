@@ -57,7 +57,7 @@ async function troubledNode(): Promise<Server> {
   await shop.applied(PATH, { error: SECRET })
   await office.state.set(`${SECRET}/draft`, {})
   await office.state.text.patch(`${SECRET}/draft`, `{"${SECRET}":-1}`, { form: 'add' })
-  const live = `${office.url.replace('http', 'ws')}/_skerry/live`
+  const live = `${office.url.replace('http', 'ws')}/_skerry/live?protocol=2`
   const socket = new WebSocket(live, { headers: headersOf('boss') })
   onTestFinished(() => socket.terminate())
   await once(socket, 'message')

@@ -36,7 +36,7 @@ async function office(env: ManualEnv) {
 
 const PAST_GRACE_MS = 9000
 
-test.each(['', 'users/*', '_skerry/live'])(
+test.each(['', 'users/*', '_skerry/live?protocol=2'])(
   'a socket on /%s stays open when its token is renewed, and closes with any other token',
   async (path) => {
     const env = new ManualEnv()
@@ -73,7 +73,9 @@ test.each([
 ])('a renewal keeps each conditional permission: %s to %s', async (first, next, event) => {
   const { server } = await office(new ManualEnv())
   const headers = { authorization: `Bearer ${tokenOf(first)}` }
-  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live`, { headers })
+  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live?protocol=2`, {
+    headers,
+  })
   await once(socket, 'message')
   socket.send(`bearer ${tokenOf(next)}`)
   // The answer to a request comes after the verdict on the token.

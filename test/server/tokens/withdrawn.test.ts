@@ -34,7 +34,7 @@ test('a withdrawn token ends its sockets and links at once; others stay', async 
   await writeFile(peerTokenFile, tokenOf('eve'))
   const node = await runningNode({ leader: leader.url, peerTokenFile })
   await expect.poll(() => leader.status().sync.links.length).toBe(1)
-  const live = new WebSocket(`${leader.url.replace('http', 'ws')}/_skerry/live`, {
+  const live = new WebSocket(`${leader.url.replace('http', 'ws')}/_skerry/live?protocol=2`, {
     headers: headersOf('eve'),
   })
   await once(live, 'open')

@@ -1,4 +1,4 @@
-import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { skerryError } from '../../../core/errors.ts'
 import { counted, countOf } from '../../../core/fleet/format.ts'
 import {
   type ImportAnswer,
@@ -104,9 +104,6 @@ async function send(
     const answer = await remote.text('POST', '/_skerry/accounts/import', { body })
     return JSON.parse(answer) as ImportAnswer
   } catch (error) {
-    // The node has listed its accounts, so only this route is missing.
-    if (error instanceof SkerryError && error.code === 'SKERRY_ACCOUNTS_ABSENT')
-      throw skerryError('NODE_TOO_OLD', remote.url, 'import accounts')
     writeErr(`The import has stopped at line ${batch[0]!.line}. It is safe to repeat it.\n`)
     throw error
   }

@@ -98,9 +98,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
   }
   const losses = [...removed.told('removes the field'), ...setBack.told('sets back the counter')]
   if ([...compared.values()].some(({ removesHidden }) => removesHidden))
-    losses.push(
-      'it may overwrite fields that a read filter hides; a node of 0.8.0 also removes those that the file lacks',
-    )
+    losses.push('it may overwrite fields that a read filter hides')
   const advice =
     losses.length > 0
       ? ['with --update, other fields and all additions to counters would stay']

@@ -27,12 +27,11 @@ export interface Delivery {
 
 /**
  * Splits the pending writes into messages for the server. Each write names the timestamp of the write queued before it,
- * so that the server can tell whether it has missed one. Nothing may pass a call that gets an error, so a call ends its
- * message unless the node stops there by itself.
+ * so that the server can tell whether it has missed one.
  */
 export function* deliveriesOf(
   { client: own, writes, refused, retried }: Outgoing,
-  { principal, stops, seals }: Partial<Pick<Hello, 'principal' | 'stops' | 'seals'>> = {},
+  { principal, seals }: Partial<Pick<Hello, 'principal' | 'seals'>> = {},
   hasStopped = false,
 ): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
@@ -67,7 +66,7 @@ export function* deliveriesOf(
     bytes += size[0]
     count += size[1]
     const isFull = count > most || bytes > MAX_DELIVERY_BYTES
-    if (delivery?.client !== client || isFull || (!stops && isCall(delivery.writes.at(-1)!))) {
+    if (delivery?.client !== client || isFull) {
       if (delivery !== undefined) {
         yield delivery
         most = MAX_DELIVERED

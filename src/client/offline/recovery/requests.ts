@@ -100,7 +100,7 @@ export class RecoveryRequests {
 
   /** Resolves to the hashes of the files that the node awaits from this user. */
   async report(report: CopyReport, ticket?: string): Promise<string[]> {
-    return (JSON.parse(await this.#ask(reportRequest(report, ticket))) as string[] | null) ?? []
+    return JSON.parse(await this.#ask(reportRequest(report, ticket))) as string[]
   }
 
   /** @throws SKERRY_CONNECTION_LOST, since the next connection may be another user's */

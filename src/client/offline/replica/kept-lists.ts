@@ -1,7 +1,6 @@
 import { isGlob, pathFault, sharedKeys } from '../../../core/path.ts'
 import { Patterns } from '../../../core/patterns.ts'
 import { assertField } from '../../../core/query/query.ts'
-import { testsSet } from '../../../core/query/sets.ts'
 import { patternOf, targetOf } from '../../../core/query/target.ts'
 import type { ClientError } from '../../error.ts'
 import { deviceError } from '../device-error.ts'
@@ -90,9 +89,6 @@ export class KeptLists {
   /** @throws SKERRY_CLIENT_OPTION_INVALID */
   #selectorOf({ target, index }: KeptTarget): Selector {
     const selector = new Selector(target, this.#table)
-    // Tabs of 0.5.0 must be able to read the record that the list is complete.
-    if (testsSet(selector.options.where))
-      refuse('keep', target, "it takes no ':keys'; name one key, as { 'tags.urgent': true }")
     for (const field of index) assertField('index', field ?? null, refuse)
     return selector
   }

@@ -32,7 +32,7 @@ import { QuickStart } from './quick-start.ts'
 import { firstAccepted } from './search.ts'
 import { openSnapshot, type Snapshot } from './snapshot.ts'
 import { searchableFields } from './stored-search.ts'
-import { needsNewerTab, Selector } from './selector.ts'
+import { Selector } from './selector.ts'
 import type { NamedLists } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { TableStore } from './table-store.ts'
@@ -697,12 +697,8 @@ export class Replica {
     return { complete: !this.#lacksKept && isSaved && !error && this.#hasAll(group), error }
   }
 
-  /** Ignores the queries that are never saved, since a reload would not know of them. */
   #hasAll({ selectors }: Pick<KeptGroup, 'selectors'>): boolean {
-    const isSavable = (target: string) => !needsNewerTab(target)
-    return selectors.every(
-      (list) => this.#start?.answers.hasAll(list) ?? this.#table.hasAll(list, isSavable),
-    )
+    return selectors.every((list) => this.#start?.answers.hasAll(list) ?? this.#table.hasAll(list))
   }
 
   /** Brings all watches up to date with the table and the outbox. */

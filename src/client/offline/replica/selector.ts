@@ -6,19 +6,11 @@ import { exactCursor, hasLongKey } from '../../../core/query/cursor.ts'
 import { optionsIn, type TargetOptions } from '../../../core/query/parse.ts'
 import { Query } from '../../../core/query/query.ts'
 import { exactJson, patternOf } from '../../../core/query/target.ts'
-import { testsSet } from '../../../core/query/sets.ts'
-import { termsIn } from '../../../core/query/terms.ts'
 import { clientError } from '../../error.ts'
 import { isListed, type Version } from './version.ts'
 
 /** Starts the text of a search among the conditions. */
 const SEARCH = 'search '
-
-/** True if tabs of some earlier release can't parse this query. */
-export function needsNewerTab(target: string): boolean {
-  const { search, where, orderBy } = optionsIn(target, refuse) ?? {}
-  return search !== undefined || testsSet(where) || termsIn(orderBy) !== undefined
-}
 
 interface Known {
   /** The paths and globs that the token may read. */

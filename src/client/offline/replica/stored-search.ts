@@ -31,7 +31,7 @@ export function searchableFields(query: Query): string[] {
   const fields = [...clauses.filter(isEquality), ...clauses].map(({ field }) => field)
   if (limit < MAX_CANDIDATES && options.collate === undefined)
     fields.push(query.sortField ?? CREATED)
-  // Tabs of 0.5.0 could not update the index of a set.
+  // A device stores no index of a set, as the option `index` takes none.
   return [...new Set(fields)].filter((field) => !isSet(field))
 }
 

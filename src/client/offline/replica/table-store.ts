@@ -6,7 +6,6 @@ import type { PendingWrite } from '../../writes.ts'
 import { isFull } from '../error.ts'
 import { Blocks, layoutFor, type Line, lineOf, linesIn, trustedRows, versionOf } from './blocks.ts'
 import { convert } from './conversion.ts'
-import { needsNewerTab } from './selector.ts'
 import { renewDirectory, updateDirectory } from './directory.ts'
 import { Indexer } from './indexer.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -410,8 +409,6 @@ export class TableStore {
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
       .filter((each) => this.#hasRoomFor(each.globs) && !hasLostLast(each))
-      // Tabs of earlier releases fail on a list with an option that they don't know.
-      .filter(({ target }) => !needsNewerTab(target))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
     const allLists = async () => (await tables.coverages.all()).map(({ pattern }) => pattern)

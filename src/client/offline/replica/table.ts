@@ -47,12 +47,9 @@ export class EntryTable extends VersionSet {
     this.setCoverage(target, { target, globs, conditions, last, atMs: this.nowMs(), pinnedAtMs })
   }
 
-  /**
-   * True if the table has every entry that meets the conditions.
-   * @param counts selects the coverages to rely on, by their targets; default all
-   */
-  hasAll(list: List, counts?: (target: string) => boolean): boolean {
-    return this.hasReadAll(list, (each) => !each.mayHaveGap && counts?.(each.target) !== false)
+  /** True if the table has every entry that meets the conditions. */
+  hasAll(list: List): boolean {
+    return this.hasReadAll(list, (each) => !each.mayHaveGap)
   }
 
   /** Like {@link hasAll}, but also true if single entries have joined the list since it was read. */

@@ -25,7 +25,7 @@ interface Endpoint {
  * @throws if another process has the lock
  */
 export function lock(path: string): Promise<Unlock> {
-  return isWindows() ? lockByPipes(path) : lockBySocket(path)
+  return isWindows() ? lockByPipe(path) : lockBySocket(path)
 }
 
 async function lockBySocket(path: string): Promise<Unlock> {
@@ -44,28 +44,15 @@ async function lockBySocket(path: string): Promise<Unlock> {
 }
 
 /** Pipes are global, so their names hash the whole path, which Windows lets each process spell in its own way. */
-async function lockByPipes(path: string): Promise<Unlock> {
+async function lockByPipe(path: string): Promise<Unlock> {
   const { basename, dirname, join } = node('node:path')
   // Some drives, such as RAM disks, can't resolve a path.
   const directory = await node('node:fs')
     .promises.realpath(dirname(path))
     .catch(() => dirname(path))
   const real = join(directory, basename(path))
-  const unlocks: Unlock[] = []
-  const unlock = async (): Promise<void> => {
-    for (const each of unlocks) await each()
-  }
-  try {
-    // Clients of 0.7.0 and older take only the pipe of the path as they were given it.
-    for (const spelling of new Set([real.toLowerCase(), real, path])) {
-      const address = `\\\\.\\pipe\\skerry-${lockName(spelling)}`
-      unlocks.push(await acquire(path, { address, listen: () => listen(address) }))
-    }
-    return unlock
-  } catch (error) {
-    await unlock()
-    throw error
-  }
+  const address = `\\\\.\\pipe\\skerry-${lockName(real.toLowerCase())}`
+  return acquire(path, { address, listen: () => listen(address) })
 }
 
 function lockName(file: string): string {

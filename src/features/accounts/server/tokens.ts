@@ -120,7 +120,6 @@ export class AccountTokens implements AccountSource {
     // Only the marker of a deletion counts. A user who is merely missing may have been lost in a restore.
     if (this.#isDeleted(sub))
       throw withReason('account-deleted', refusal('the account was deleted'))
-    // A server of 0.7.0 on the same store still makes sessions for a suspended user.
     if (suspensionOf(tables, sub)) throw refusal('the account is suspended')
     const session = tables.get('session', sid)
     const expiresMs = Date.parse(String(session?.['expiresAt']))

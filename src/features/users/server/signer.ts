@@ -13,7 +13,7 @@ import { readRecord, readRecords, recordOf } from '../records.ts'
 import { type AccountState, cachedState } from './accounts/state.ts'
 import type { UserDirectory } from './user-directory.ts'
 import type { IssuedToken } from './route.ts'
-import { TOKEN_EXPIRED, withReason } from '../../../core/error-reasons.ts'
+import { withReason } from '../../../core/error-reasons.ts'
 
 /** Tokens of identity providers are never signed with a shared key, so the algorithm tells the two kinds apart. */
 const ALGORITHM = 'HS256'
@@ -156,7 +156,7 @@ export class Signer {
     const unknown = () =>
       skerryError('UNAUTHENTICATED', 'the token was revoked, or was issued by another node')
     const expired = () =>
-      withReason('token-expired', skerryError('UNAUTHENTICATED', `the token ${TOKEN_EXPIRED}`))
+      withReason('token-expired', skerryError('UNAUTHENTICATED', 'the token has expired'))
     if (!this.#keys.has(kid)) throw unknown()
     const password = this.#users.withId(sub)?.password
     const { payload } = await jwtVerify<SessionClaims>(token, this.#keyOf(kid, password ?? ''), {

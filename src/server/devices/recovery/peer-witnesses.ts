@@ -9,9 +9,6 @@ import type { FeatureMessage } from '../../../sync/protocol/messages.ts'
 import type { DurableMap } from '../../../sync/protocol/records.ts'
 import type { Witnesses } from './witnesses.ts'
 
-/** The first protocol with the message `decided`. */
-const SINCE_PROTOCOL = 2
-
 /** Peers hear of new decisions after this delay, which grows with their number. Each message costs a peer a commit. */
 const TELL_MS = 1000
 const TELL_MS_PER_LINK = 10
@@ -45,8 +42,7 @@ export class PeerWitnesses implements SyncExtension {
   }
 
   async opened(link: Link): Promise<void> {
-    const { nodeId, newest } = link.peer!
-    if (newest < SINCE_PROTOCOL) return
+    const { nodeId } = link.peer!
     const decided = this.#kept.get(nodeId)
     if (decided !== undefined) link.wire.send({ kind: 'decided', decided, isOfReceiver: true })
     this.#told.set(link, undefined)

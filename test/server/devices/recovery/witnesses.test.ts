@@ -152,7 +152,7 @@ test('an empty store believes a token of its token file, and no account', async 
 })
 
 async function greet({ url }: Server, token: string) {
-  const socket = new WebSocket(`${url}/_skerry/live`, ['bearer', token])
+  const socket = new WebSocket(`${url}/_skerry/live?protocol=2`, ['bearer', token])
   onTestFinished(() => socket.terminate())
   const [message] = (await once(socket, 'message')) as [Buffer]
   const { hello } = JSON.parse(message.toString().slice('0\n'.length)) as { hello: Hello }
