@@ -9,20 +9,30 @@ import { scratchDir } from '../cli/command.ts'
 import { tokenOf } from '../features/files/scene.ts'
 import { releasedBuild, releasedClient } from '../released/builds.ts'
 import { tokenFileOf } from '../rules/caller.ts'
+import { runningNode } from '../server/running.ts'
 import { connected, untilOnline } from './connected.ts'
 import { dataOf, NOWHERE, tablet } from './offline/tablet.ts'
 
 const NODES = {
+  '0.8.0': (await releasedBuild('abd2df5e')).createServer,
   '0.9.0': (await releasedBuild('c1dcbf44')).createServer,
   'this version': createServer,
 }
 const CLIENTS = { '0.9.0': await releasedClient('c1dcbf44'), 'this version': current }
+
+const TOO_OLD = { code: 'SKERRY_NODE_TOO_OLD', status: 426 }
 
 async function nodeOf(release: keyof typeof NODES, options: ServerOptions = {}): Promise<Server> {
   const node = await NODES[release]({ port: 0, memory: true, ...options })
   onTestFinished(() => node.close())
   await node.listen()
   return node
+}
+
+async function upgrade(old: Server): Promise<Server> {
+  const port = Number(new URL(old.url).port)
+  await old.close()
+  return runningNode({ port })
 }
 
 /** A class of sockets that lists its instances. */
@@ -112,6 +122,74 @@ test('a node of 0.9.0 takes the protocol of this client, on a socket and in a ch
   ])
   const stranger = connected(url, { token: tokenOf('eve') })
   await expect(stranger.get('a')).rejects.toMatchObject({ code: 'SKERRY_UNAUTHENTICATED' })
+})
+
+describe('at a node of 0.8.0', () => {
+  test('an offline client works from its device, and delivers its writes after the upgrade', async () => {
+    const device = tablet({ keep: ['stock/*'] })
+    const before = await runningNode()
+    await before.state.set('stock/lamp', { left: 5 })
+    await device.visit(before)
+    const old = await nodeOf('0.8.0')
+    const { sockets, WebSocket } = listedSockets()
+    const client = await device.start(old, { WebSocket })
+    const watch = client.watch('stock/*')
+    await expect(client.sync.caughtUp()).rejects.toMatchObject(TOO_OLD)
+    await expect.poll(() => sockets[0]!.readyState).toBe(WebSocket.CLOSED)
+    const photo = await client.files.put(new Blob(['a photo']))
+    const written = await client.batch([
+      { op: 'set', path: 'sales/1', data: { photo } },
+      { op: 'set', path: 'sales/2', data: 2 },
+    ])
+    expect(written).toMatchObject([{ outcome: 'pending' }, { outcome: 'pending' }])
+    expect([dataOf(watch.value), watch.failure]).toEqual([{ lamp: { left: 5 } }, undefined])
+    expect(client.sync.state).toMatchObject({ online: false, pending: 1, refused: [] })
+    expect(client.sync.state.lastError?.message).toContain(old.url)
+    expect(await old.state.keys()).toEqual([])
+
+    const node = await upgrade(old)
+    await expect
+      .poll(() => client.sync.state)
+      .toMatchObject({ online: true, pending: 0, files: { unsent: 0 }, lastError: undefined })
+    expect(await node.state.list('sales/*')).toHaveLength(2)
+  })
+
+  test('a watch of an offline client waits for data that the device lacks', async () => {
+    const client = await tablet().start(await nodeOf('0.8.0'))
+    const watch = client.watch('a')
+    await expect(client.sync.caughtUp()).rejects.toMatchObject(TOO_OLD)
+    await expect(client.get('a')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+    expect(watch.failure).toBeUndefined()
+  })
+
+  test('each call of a client without offline fails with the cause, and its watches resume after the upgrade', async () => {
+    const old = await nodeOf('0.8.0')
+    const client = connected(old.url)
+    const watch = client.watch('a')
+    const room = current.presence(client, 'rooms/1', 1)
+    const calls = await Promise.allSettled([
+      client.get('a'),
+      client.set('a', 1),
+      client.sync.caughtUp(),
+      client.follow('a').next(),
+      client.files.put(new Blob(['a photo'])),
+    ])
+    expect(calls).toMatchObject(Array(5).fill({ reason: TOO_OLD }))
+    for (const error of [watch.failure, room.failure, client.sync.state.lastError])
+      expect(error).toMatchObject(TOO_OLD)
+    await expect(client.list('a/*')).rejects.toMatchObject(TOO_OLD)
+    expect(await old.state.keys()).toEqual([])
+
+    await (await upgrade(old)).state.set('a', 2)
+    await expect.poll(() => [watch.value?.data, room.live]).toEqual([2, true])
+    expect([watch.failure, client.sync.state.lastError]).toEqual([undefined, undefined])
+  })
+
+  test('a client with a second address uses that node', async () => {
+    const [old, node] = await Promise.all([nodeOf('0.8.0'), runningNode()])
+    await connected([old.url, node.url]).set('a', 1)
+    expect([await old.state.keys(), await node.state.keys()]).toEqual([[], ['a']])
+  })
 })
 
 describe('a 426', () => {

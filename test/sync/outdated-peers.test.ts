@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { diagnoseSync } from '../../src/sync/findings.ts'
 import { IN_MEMORY_LISTED_MS, MAX_REFUSED_PEERS } from '../../src/sync/fleet/refused-peers.ts'
-import { FEATURES, type Hello } from '../../src/sync/protocol/messages.ts'
+import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { alone } from './alone.ts'
@@ -41,7 +41,7 @@ describe('the refusal', () => {
     const { loop, node } = scene
     const dial = async (greeting: Partial<Hello> = {}) => {
       const peer = new HandPeer(loop, node)
-      await peer.say({ ...hello, features: [], ...greeting })
+      await peer.say({ ...hello, oldest: 1, newest: 1, ...greeting })
       return peer
     }
     const listNodes = () =>
@@ -51,12 +51,11 @@ describe('the refusal', () => {
     return { ...scene, dial, listNodes }
   }
 
-  test('follows if any one feature is missing, and is logged once for a process', async () => {
+  test('of protocol 1 tells the peer its cause, and is logged once for a process', async () => {
     const { dial, told } = await refusing()
-    for (const missing of FEATURES) {
-      const peer = await dial({ features: FEATURES.filter((name) => name !== missing) })
-      expect(peer.bye, missing).toBe('SKERRY_PEER_OUTDATED')
-      expect(peer.all('hello')).toMatchObject([{ oldest: 1, newest: 2 }])
+    for (const peer of [await dial(), await dial()]) {
+      expect(peer.bye).toBe('SKERRY_PEER_OUTDATED')
+      expect(peer.all('hello')).toMatchObject([{ oldest: 2, newest: 2 }])
       expect(peer.all('resume')).toEqual([])
     }
     expect(told('outdated')).toHaveLength(1)
