@@ -235,7 +235,7 @@ function assertAddress(address: unknown): void {
 const TEXT_MAX = 1_024
 
 function assertText(field: string, value: unknown): void {
-  if (typeof value === 'string' && value.length <= TEXT_MAX && isWellFormed(value)) return
+  if (typeof value === 'string' && value.length <= TEXT_MAX && value.isWellFormed()) return
   const why = `give a well-formed string of at most ${TEXT_MAX} characters`
   throw skerryError('MEMBER_INVALID', field, value, why)
 }
@@ -256,9 +256,4 @@ function json(meta: unknown): unknown {
 
 function rooted(path: string): string {
   return path.startsWith('/') ? path : `/${path}`
-}
-
-/** True if the text has no lone surrogate, which UTF-8 can't encode. */
-export function isWellFormed(text: string): boolean {
-  return !/\p{Surrogate}/u.test(text)
 }

@@ -1,7 +1,6 @@
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
-import { isWellFormed } from '../member.ts'
 import type { Head, KeyChange, Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
@@ -142,7 +141,7 @@ async function groupBySlot(
 ): Promise<Map<number, string[]>[]> {
   const batches: Map<number, string[]>[] = []
   for (const [at, key] of keys.entries()) {
-    if (typeof key !== 'string' || !isWellFormed(key)) throw skerryError('WORK_KEY_INVALID', key)
+    if (typeof key !== 'string' || !key.isWellFormed()) throw skerryError('WORK_KEY_INVALID', key)
     if (at % KEYS_BATCH === 0) batches.push(new Map())
     if (at % 1024 === 1023 && slice.isOver) await slice.next()
     const slot = slotOf(key, slots)

@@ -44,7 +44,6 @@ export function createKeyGenerator(options: KeyGeneratorOptions): KeyGenerator {
 }
 
 const KEY = /^\d{8}T\d{18}$/
-const SECOND = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/
 
 /** Caches the result for the date and time (to the second) of the last key parsed. Consecutive keys often share it. */
 let last: { readonly second: string; readonly ms: number | undefined } = { second: '', ms: 0 }
@@ -59,14 +58,14 @@ export function keyTimeMs(key: string): number | undefined {
 
 /** Parses `YYYYMMDDThhmmss` into milliseconds since the epoch; undefined for an invalid date or time. */
 function secondMs(second: string): number | undefined {
-  const parts = SECOND.exec(second)!.slice(1).map(Number) as Parts
-  const [year, month, day, hours, minutes, seconds] = parts
-  const days = daysOf(year, month, day)
-  if (days === undefined || hours > 23 || minutes > 59 || seconds > 59) return undefined
-  return (((days * 24 + hours) * 60 + minutes) * 60 + seconds) * 1_000
+  // Temporal would take a leap second for the second before it.
+  if (second.endsWith('60')) return undefined
+  try {
+    return Temporal.Instant.from(`${second}Z`).epochMilliseconds
+  } catch {
+    return undefined
+  }
 }
-
-type Parts = [number, number, number, number, number, number]
 
 /** Returns the lowest possible event key for a time, to be used as a range bound. */
 export function keyAt(timeMs: number): string {
@@ -88,8 +87,8 @@ function timeText(timeMs: number): string {
   return `${date}T${pad(hours, 2)}${pad(minutes, 2)}${pad(seconds, 2)}${pad(ms % 1_000, 3)}`
 }
 
-// Dates are computed here because `Date` is not available in this layer. Years begin in March, so that the leap day
-// comes last. After Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+// Dates are computed here, since Temporal takes five times as long to format one. Years begin in March, so that the
+// leap day comes last. After Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 
 const DAYS_PER_ERA = 146_097
 const EPOCH_SHIFT = 719_468
@@ -106,16 +105,6 @@ function dateOf(days: number): [year: number, month: number, day: number] {
   const day = dayOfYear - Math.floor((153 * shiftedMonth + 2) / 5) + 1
   const month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
   return [yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day]
-}
-
-/** Days since the epoch; undefined for an invalid date. */
-function daysOf(year: number, month: number, day: number): number | undefined {
-  const shiftedYear = month <= 2 ? year - 1 : year
-  const era = Math.floor(shiftedYear / 400)
-  const dayOfYear = Math.floor((153 * (month + (month > 2 ? -3 : 9)) + 2) / 5) + day - 1
-  const days = era * DAYS_PER_ERA + daysBefore(shiftedYear - era * 400) + dayOfYear - EPOCH_SHIFT
-  const [sameYear, sameMonth, sameDay] = dateOf(days)
-  return sameYear === year && sameMonth === month && sameDay === day ? days : undefined
 }
 
 /** Counts the days from the start of the calendar's 400-year leap cycle to the start of a year in that cycle. */
