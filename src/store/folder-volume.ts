@@ -48,17 +48,13 @@ export class FolderVolume implements Volume {
   }
 
   async *read(name: string, start: number, end: number): AsyncGenerator<Uint8Array> {
-    const handle = await open(join(this.#folder, name))
-    try {
-      for (let at = start; at < end;) {
-        const bytes = Buffer.allocUnsafe(Math.min(MAX_PIECE_BYTES, end - at))
-        const { bytesRead } = await handle.read(bytes, 0, bytes.length, at)
-        if (bytesRead === 0) throw skerryError('FILE_FAILED', name, 'it ends too early')
-        at += bytesRead
-        yield bytes.subarray(0, bytesRead)
-      }
-    } finally {
-      await handle.close()
+    await using handle = await open(join(this.#folder, name))
+    for (let at = start; at < end;) {
+      const bytes = Buffer.allocUnsafe(Math.min(MAX_PIECE_BYTES, end - at))
+      const { bytesRead } = await handle.read(bytes, 0, bytes.length, at)
+      if (bytesRead === 0) throw skerryError('FILE_FAILED', name, 'it ends too early')
+      at += bytesRead
+      yield bytes.subarray(0, bytesRead)
     }
   }
 

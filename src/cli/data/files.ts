@@ -105,26 +105,22 @@ async function upload(remote: Remote, file: string, path: string | undefined) {
   const $file = await hashOf(file)
   const target = withQuery(FILES_ROUTE, { file: $file, size: `${size}`, path })
   const pace = new Pace()
-  const handle = await open(file)
-  try {
-    for (let at = 0, length = 0, stalls = 0; ; length = Math.min(pace.bytes, size - at)) {
-      const { buffer: body } = await handle.read(Buffer.alloc(length), 0, length, at)
-      const now = await handle.stat()
-      if (now.size !== size || now.mtimeMs !== mtimeMs)
-        throw skerryError('FILE_FAILED', file, 'it changed during the upload')
-      const sentMs = performance.now()
-      const headers = { [OFFSET_HEADER]: `${at}`, 'content-type': UNKNOWN_TYPE }
-      const { received, complete } = JSON.parse(
-        await remote.text('POST', target, { body, headers }),
-      ) as UploadProgress
-      if (complete) return { $file, size }
-      if (!(received > at) && ++stalls > MAX_STALLS)
-        throw skerryError('FILE_FAILED', file, `the node keeps nothing beyond byte ${received}`)
-      pace.note(length, performance.now() - sentMs)
-      at = received
-    }
-  } finally {
-    await handle.close()
+  await using handle = await open(file)
+  for (let at = 0, length = 0, stalls = 0; ; length = Math.min(pace.bytes, size - at)) {
+    const { buffer: body } = await handle.read(Buffer.alloc(length), 0, length, at)
+    const now = await handle.stat()
+    if (now.size !== size || now.mtimeMs !== mtimeMs)
+      throw skerryError('FILE_FAILED', file, 'it changed during the upload')
+    const sentMs = performance.now()
+    const headers = { [OFFSET_HEADER]: `${at}`, 'content-type': UNKNOWN_TYPE }
+    const { received, complete } = JSON.parse(
+      await remote.text('POST', target, { body, headers }),
+    ) as UploadProgress
+    if (complete) return { $file, size }
+    if (!(received > at) && ++stalls > MAX_STALLS)
+      throw skerryError('FILE_FAILED', file, `the node keeps nothing beyond byte ${received}`)
+    pace.note(length, performance.now() - sentMs)
+    at = received
   }
 }
 

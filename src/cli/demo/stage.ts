@@ -22,8 +22,7 @@ export class Demo {
   readonly #flags: DemoFlags
   readonly #screen = new Screen(process.stdout, process.env)
   readonly #processes: NodeProcess[] = []
-  readonly #nodeFailed: Promise<never>
-  #nodeFails: (error: unknown) => void = () => undefined
+  readonly #nodeFailure = Promise.withResolvers<never>()
   #proxy: LinkProxy | undefined
   #dir: string | undefined
   #input: Interface | undefined
@@ -32,9 +31,8 @@ export class Demo {
   constructor(main: string, flags: DemoFlags) {
     this.#main = main
     this.#flags = flags
-    this.#nodeFailed = new Promise((_, reject) => (this.#nodeFails = reject))
     // A node that ends after the demo must not cause an unhandled rejection.
-    this.#nodeFailed.catch(() => undefined)
+    this.#nodeFailure.promise.catch(() => undefined)
   }
 
   async run(): Promise<void> {
@@ -45,8 +43,8 @@ export class Demo {
       throw skerryError('DEMO_FAILED', 'it was stopped before its end')
     })
     try {
-      await Promise.race([this.#play(), interrupted, this.#nodeFailed])
-      if (this.#flags.once !== true) await Promise.race([stop, this.#nodeFailed])
+      await Promise.race([this.#play(), interrupted, this.#nodeFailure.promise])
+      if (this.#flags.once !== true) await Promise.race([stop, this.#nodeFailure.promise])
     } finally {
       await this.#cleanUp()
     }
@@ -87,7 +85,7 @@ export class Demo {
     const start = { name, main: this.#main, port, dir, ...(leader && { leader }) }
     const node = new NodeProcess(start)
     this.#processes.push(node)
-    node.failed().catch(this.#nodeFails)
+    node.failed().catch(this.#nodeFailure.reject)
     return node.listening()
   }
 

@@ -19,12 +19,11 @@ export interface EventDamageParts {
 export class EventDamage {
   readonly found: readonly PartDamage[]
   readonly #all: readonly Damage[]
-  #resolveJoined: () => void = () => undefined
+  readonly #joined = Promise.withResolvers<void>()
 
   constructor({ env, log, hints, suspect, repair }: EventDamageParts) {
-    const joined = new Promise<void>((resolve) => (this.#resolveJoined = resolve))
     const repairOnceJoined = async (): Promise<void> => {
-      await joined
+      await this.#joined.promise
       await repair()
     }
     const events = new Damage({ env, engine: log, repair: repairOnceJoined })
@@ -51,7 +50,7 @@ export class EventDamage {
 
   /** Signals that the node has joined the cluster, so repair from peers can start. */
   joined(): void {
-    this.#resolveJoined()
+    this.#joined.resolve()
   }
 
   close(): void {

@@ -59,12 +59,7 @@ export class Turn {
 
   #join(pattern: string): void {
     const queue = this.#queues.getOrInsert(pattern, [])
-    let grant!: () => void
-    let giveUp!: (error: Error) => void
-    const granted = new Promise<void>((resolve, reject) => {
-      grant = resolve
-      giveUp = reject
-    })
+    const { promise: granted, resolve: grant, reject: giveUp } = Promise.withResolvers<void>()
     // The timer also ends the turn of a function that hangs.
     const cancel = this.#env.setTimer(this.leftMs, () => {
       giveUp(busy(pattern))

@@ -14,13 +14,9 @@ export async function readPositions(data: string): Promise<Positions | undefined
   const positions: Record<string, string> = {}
   for (const [name, dir] of await partsOf(data)) {
     try {
-      const connection = connect(join(dir, DATABASE), true)
-      try {
-        const [writes, id] = connection.get(PROGRESS)!
-        positions[name] = formatPosition(Number(writes), Number(id))
-      } finally {
-        connection.close()
-      }
+      using connection = connect(join(dir, DATABASE), true)
+      const [writes, id] = connection.get(PROGRESS)!
+      positions[name] = formatPosition(Number(writes), Number(id))
     } catch {
       return undefined
     }

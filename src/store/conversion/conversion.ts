@@ -102,22 +102,18 @@ async function copy(
  */
 async function recordFaults(old: OldData, file: string, isStore: boolean): Promise<void> {
   const loss = await old.loss()
-  const connection = connect(file)
-  try {
-    connection.begin('IMMEDIATE')
-    if (loss !== undefined) connection.run(LOSE, loss.why, Number(loss.isOfAnyAge))
-    const lastId = connection.number('SELECT max(id) FROM versions')
-    const version =
-      "INSERT OR IGNORE INTO versions VALUES (NULL, ?, ?, -1, 0, '', 0, '', NULL, -1, NULL)"
-    const record = "INSERT OR IGNORE INTO records VALUES (NULL, ?, x'', -1)"
-    for (const key of old.damaged) {
-      const path = isStore ? pathOfVersionKey(key) : undefined
-      if (path !== undefined) connection.run(version, depthOf(path), path)
-      else if (!isStore || !isIndex(key)) connection.run(record, key)
-    }
-    connection.run(LIST_NEW, lastId)
-    connection.commit()
-  } finally {
-    connection.close()
+  using connection = connect(file)
+  connection.begin('IMMEDIATE')
+  if (loss !== undefined) connection.run(LOSE, loss.why, Number(loss.isOfAnyAge))
+  const lastId = connection.number('SELECT max(id) FROM versions')
+  const version =
+    "INSERT OR IGNORE INTO versions VALUES (NULL, ?, ?, -1, 0, '', 0, '', NULL, -1, NULL)"
+  const record = "INSERT OR IGNORE INTO records VALUES (NULL, ?, x'', -1)"
+  for (const key of old.damaged) {
+    const path = isStore ? pathOfVersionKey(key) : undefined
+    if (path !== undefined) connection.run(version, depthOf(path), path)
+    else if (!isStore || !isIndex(key)) connection.run(record, key)
   }
+  connection.run(LIST_NEW, lastId)
+  connection.commit()
 }

@@ -124,6 +124,10 @@ export class Connection {
     this.database.close()
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   #statement(sql: string): Statement {
     let statement = this.#statements.get(sql)
     if (statement !== undefined) return statement

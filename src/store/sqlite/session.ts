@@ -219,28 +219,24 @@ function sizeOfStep(step: StoreStep): number {
 
 /** Creates the tables of a new database, or checks an existing database for lost acknowledged writes. */
 async function prepare(dir: string) {
-  const connection = connect(join(dir, DATABASE))
-  try {
-    if (connection.number('SELECT count(*) FROM sqlite_schema') === 0) {
-      createDatabase(join(dir, DATABASE))
-      await syncUpwards(dir)
-    }
-    if (connection.number('PRAGMA application_id') !== APPLICATION) {
-      throw new Error(`'${DATABASE}' is of another program`)
-    }
-    const format = connection.number('PRAGMA user_version')
-    if (format > DATABASE_FORMAT) throw skerryError('DATA_DIR_NEWER', format, DATABASE_FORMAT)
-    // A copy by `VACUUM INTO` has another journal mode, and so may a file that a database tool has opened.
-    const [mode] = connection.get('PRAGMA journal_mode = WAL')!
-    if (mode !== 'wal') throw new Error(`its journal mode stays '${String(mode)}', and must be WAL`)
-    const writes = connection.number('SELECT writes FROM progress')
-    const missing = missingWrites((await readMark(join(dir, MARK))) - writes)
-    if (missing !== undefined) connection.run(LOSE, missing, 0)
-    await writeFile(join(dir, MARK), markText(writes), { flag: 'r+' })
-    const [why, age] = connection.get("SELECT group_concat(why, '; '), max(any_age) FROM losses")!
-    const loss = why === null ? undefined : { why: String(why), isOfAnyAge: age === 1n }
-    return { loss, writes, format, commands: new Commands(connection) }
-  } finally {
-    connection.close()
+  using connection = connect(join(dir, DATABASE))
+  if (connection.number('SELECT count(*) FROM sqlite_schema') === 0) {
+    createDatabase(join(dir, DATABASE))
+    await syncUpwards(dir)
   }
+  if (connection.number('PRAGMA application_id') !== APPLICATION) {
+    throw new Error(`'${DATABASE}' is of another program`)
+  }
+  const format = connection.number('PRAGMA user_version')
+  if (format > DATABASE_FORMAT) throw skerryError('DATA_DIR_NEWER', format, DATABASE_FORMAT)
+  // A copy by `VACUUM INTO` has another journal mode, and so may a file that a database tool has opened.
+  const [mode] = connection.get('PRAGMA journal_mode = WAL')!
+  if (mode !== 'wal') throw new Error(`its journal mode stays '${String(mode)}', and must be WAL`)
+  const writes = connection.number('SELECT writes FROM progress')
+  const missing = missingWrites((await readMark(join(dir, MARK))) - writes)
+  if (missing !== undefined) connection.run(LOSE, missing, 0)
+  await writeFile(join(dir, MARK), markText(writes), { flag: 'r+' })
+  const [why, age] = connection.get("SELECT group_concat(why, '; '), max(any_age) FROM losses")!
+  const loss = why === null ? undefined : { why: String(why), isOfAnyAge: age === 1n }
+  return { loss, writes, format, commands: new Commands(connection) }
 }

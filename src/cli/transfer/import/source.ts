@@ -92,15 +92,11 @@ async function* copied(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 
 /** Reads every chunk into the same buffer; a stream would allocate one for each. */
 async function* plainPieces(file: string): AsyncGenerator<Uint8Array> {
-  const handle = await open(file)
-  try {
-    const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-    for (;;) {
-      const { bytesRead } = await handle.read(buffer, 0, READ_BYTES)
-      if (bytesRead === 0) return
-      yield buffer.subarray(0, bytesRead)
-    }
-  } finally {
-    await handle.close()
+  await using handle = await open(file)
+  const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+  for (;;) {
+    const { bytesRead } = await handle.read(buffer, 0, READ_BYTES)
+    if (bytesRead === 0) return
+    yield buffer.subarray(0, bytesRead)
   }
 }

@@ -26,17 +26,13 @@ export class IndexFiles implements SnapshotFiles {
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     if (!(await readdir(this.#dir)).includes(`index-${name}`)) return
-    const file = await open(join(this.#dir, `index-${name}`))
-    try {
-      let sum = 0
-      for (let head; (head = await readUpTo(file, HEAD_BYTES)).length === HEAD_BYTES;) {
-        const chunk = await readUpTo(file, Math.min(head.readUInt32BE(0), MAX_CHUNK_BYTES))
-        sum = crc32(chunk, sum)
-        if (sum !== head.readUInt32BE(4)) throw new Error(`the file index-${name} is damaged`)
-        yield chunk
-      }
-    } finally {
-      await file.close()
+    await using file = await open(join(this.#dir, `index-${name}`))
+    let sum = 0
+    for (let head; (head = await readUpTo(file, HEAD_BYTES)).length === HEAD_BYTES;) {
+      const chunk = await readUpTo(file, Math.min(head.readUInt32BE(0), MAX_CHUNK_BYTES))
+      sum = crc32(chunk, sum)
+      if (sum !== head.readUInt32BE(4)) throw new Error(`the file index-${name} is damaged`)
+      yield chunk
     }
   }
 

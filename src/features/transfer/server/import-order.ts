@@ -91,8 +91,7 @@ function newImport(number: number): Import {
 function outcomeOf({ outcomes }: Import, number: number): Outcome {
   const known = outcomes.get(number)
   if (known !== undefined) return known
-  let settle: Outcome['settle'] = () => undefined
-  const isMerged = new Promise<boolean>((resolve) => (settle = resolve))
+  const { promise: isMerged, resolve: settle } = Promise.withResolvers<boolean>()
   const outcome = { isMerged, settle }
   outcomes.set(number, outcome)
   return outcome
