@@ -31,12 +31,12 @@ test('every npm script that a document tells to run exists', () => {
   expect(unknown).toEqual([])
 })
 
-test('the first commands of the README are a line each: the demo that ends by itself, then the tests', () => {
+test('the README begins with the demo that ends by itself, and ends with the tests, on a line each', () => {
   const blocks = Array.from(read('README.md').matchAll(/^```bash\n(.*?)^```$/gms), ([, body]) =>
     body?.trim(),
   )
   expect(blocks[0]).toBe('npm ci && npm run demo:once')
-  expect(blocks[1]).toMatch(/^npm ci && npm (run )?test\b.*$/)
+  expect(blocks.at(-1)).toMatch(/^npm ci && npm (run )?test\b.*$/)
 })
 
 test('every door is an export of the package, and every export a door', () => {
