@@ -124,6 +124,7 @@ export class Client {
       platform,
       (text) => this.#connection.send(text),
       () => ++this.#lastId,
+      () => this.#hello,
     )
     if (resolved.name !== undefined) {
       this.#offline = new Offline({

@@ -1,3 +1,4 @@
+import type { Hello } from '../core/protocol/greeting.ts'
 import { requestJson } from '../core/protocol/requests.ts'
 import { clientError, type ClientError, errorIn } from './error.ts'
 import type { UserScope } from './identity.ts'
@@ -7,11 +8,15 @@ const MAX_WAITING = 1000
 
 const UNSENT_TIMEOUT_MS = 30_000
 
+/** Returns an error if the node with this greeting must not get a request. */
+type NodeCheck = (hello: Hello) => ClientError | undefined
+
 interface Waiting {
   readonly scope: UserScope
   readonly text: string
   /** True if the request is idempotent. */
   readonly repeatable: boolean
+  readonly check: NodeCheck | undefined
   sent: boolean
   resolve(result: string): void
   reject(error: ClientError): void
@@ -24,9 +29,17 @@ export class Requests {
   readonly #send: (text: string) => boolean
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
+  /** Returns the greeting of the present connection, if there is one. */
+  readonly #hello: () => Hello | undefined
 
   /** `send` passes one message to the node, and returns false if there is no connection. */
-  constructor(platform: Platform, send: (text: string) => boolean, nextId: () => number) {
+  constructor(
+    platform: Platform,
+    send: (text: string) => boolean,
+    nextId: () => number,
+    hello: () => Hello | undefined,
+  ) {
+    this.#hello = hello
     this.#platform = platform
     this.#send = send
     this.#nextId = nextId
@@ -35,9 +48,10 @@ export class Requests {
   /**
    * Sends a request to the server, or queues the request until there is a connection.
    * @param fields the request's JSON fields as text, without the braces and the `id`
+   * @param check asked just before the request is sent, since it may wait for a connection to any node
    * @returns the result, as JSON text
    */
-  ask(scope: UserScope, fields: string, repeatable: boolean): Promise<string> {
+  ask(scope: UserScope, fields: string, repeatable: boolean, check?: NodeCheck): Promise<string> {
     if (!repeatable && scope.state === 'ended') return Promise.reject(clientError('USER_CHANGED'))
     if (!repeatable && scope.newest.isSignedOut) return Promise.reject(clientError('SIGNED_OUT'))
     if (this.#waiting.size >= MAX_WAITING) {
@@ -46,10 +60,10 @@ export class Requests {
     const id = this.#nextId()
     const text = requestJson(id, fields)
     return new Promise((resolve, reject) => {
-      const waiting = { scope, text, repeatable, sent: false, resolve, reject }
-      this.#trySend(waiting)
+      const waiting = { scope, text, repeatable, check, sent: false, resolve, reject }
       this.#waiting.set(id, waiting)
-      if (!waiting.sent) this.#queue(id, waiting)
+      this.#trySend(id, waiting)
+      if (!waiting.sent && this.#waiting.has(id)) this.#queue(id, waiting)
       scope.identified?.catch((error: ClientError) => this.#failIfUnsent(id, error))
     })
   }
@@ -82,7 +96,7 @@ export class Requests {
       if (!waiting.repeatable && waiting.scope.state === 'ended') this.#failIfUnsent(id)
       else if (!waiting.repeatable && waiting.scope.newest.isSignedOut)
         this.#failIfUnsent(id, clientError('SIGNED_OUT'))
-      else this.#trySend(waiting)
+      else this.#trySend(id, waiting)
     }
   }
 
@@ -104,10 +118,16 @@ export class Requests {
   }
 
   /** A read continues under the next user. A write would get that user's name and permissions. */
-  #trySend(waiting: Waiting): void {
+  #trySend(id: number, waiting: Waiting): void {
     const { state } = waiting.scope
-    if (waiting.repeatable ? state !== 'pending' : state === 'current')
-      waiting.sent ||= this.#send(waiting.text)
+    if (waiting.sent || (waiting.repeatable ? state === 'pending' : state !== 'current')) return
+    if (waiting.check) {
+      const hello = this.#hello()
+      if (hello === undefined) return
+      const error = waiting.check(hello)
+      if (error) return this.#fail(id, error)
+    }
+    waiting.sent = this.#send(waiting.text)
   }
 
   /** Marks a request as waiting to be sent, and fails it if it is still unsent after `UNSENT_TIMEOUT_MS`. */

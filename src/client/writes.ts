@@ -1,12 +1,13 @@
 import type { CommitLevel } from '../core/commitment.ts'
 import { conditionMistake, writeMistake } from '../core/mistakes/arguments.ts'
 import { isGlob } from '../core/path.ts'
+import type { Hello } from '../core/protocol/greeting.ts'
 import { batchRequest, withSettings, writeRequest } from '../core/protocol/requests.ts'
 import type { Where } from '../core/query/options.ts'
 import { exactJson } from '../core/query/target.ts'
 import { jsonOf } from '../core/value.ts'
 import { type Entry, timestampOf } from './entry.ts'
-import { clientError, type Refusal, refuseMistake } from './error.ts'
+import { type ClientError, clientError, type Refusal, refuseMistake } from './error.ts'
 import type { UserScope } from './identity.ts'
 import type { Requests } from './requests.ts'
 
@@ -201,7 +202,8 @@ export async function sendWrites(
   const checked = (isBatch && drafts.some(isCheckedPatch)) || undefined
   assertSendable(fields)
   const request = withSettings(fields, { commit, timeoutMs, tellsDeleted, checked })
-  const answer = await requests.ask(scope, request, false)
+  const check = drafts.some(({ where }) => hasNull(where)) ? refuseNull : undefined
+  const answer = await requests.ask(scope, request, false, check)
   if (isBatch) {
     const told = JSON.parse(answer) as string[] | { paths: string[]; deleted: number[] }
     return Array.isArray(told)
@@ -213,6 +215,15 @@ export async function sendWrites(
   const told = JSON.parse(answer) as Written | null
   const stored = written([op === 'push' ? told!.path : path], 'written')[0]!
   return [told?.result === undefined ? stored : { ...stored, result: told.result }]
+}
+
+function hasNull(part: unknown): boolean {
+  return typeof part === 'object' && (part === null || Object.values(part).some(hasNull))
+}
+
+/** At a node of 0.9.0, a delete by `ne: null` would take all entries without the field. */
+function refuseNull({ nullIsMissing }: Hello): ClientError | undefined {
+  return nullIsMissing ? undefined : clientError('NULL_UNSUPPORTED')
 }
 
 function withDeleted(

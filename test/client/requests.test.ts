@@ -12,6 +12,7 @@ test('a read that loses its connection, however late, fails if the client does n
     system,
     () => true,
     () => ++lastId,
+    () => undefined,
   )
   const identity = new Identity({ ending() {}, changed() {} }, false)
   identity.read([''], identity.scope)

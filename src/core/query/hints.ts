@@ -41,7 +41,7 @@ export class Hints {
     this.#query = query
     this.#sum = count.sum
     this.#groupBy = count.groupBy
-    const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
+    const compared = query.allClauses.filter((clause) => !expectsMissing(clause))
     const named = [...compared, ...query.terms].map(({ field }) => field)
     this.#fieldNames = [...new Set(named.concat(countedFields(count), query.search?.fields ?? []))]
     this.#fields = new Map(this.#fieldNames.map((field) => [canonical(field), field]))
@@ -130,6 +130,11 @@ export class Hints {
     const isPlainOrder = terms.some((term) => term.field === field) && options.collate === undefined
     return isPlainOrder && field !== PATH ? orderHint(seen) : undefined
   }
+}
+
+/** True if the condition asks whether the field is missing. A field that all entries lack is then no sign of a mistake. */
+function expectsMissing(clause: Clause): boolean {
+  return clause.operator === 'exists' || (isEquality(clause) && clause.operands.includes(undefined))
 }
 
 function mayHaveText(ranks: ReadonlySet<number> | undefined): boolean {

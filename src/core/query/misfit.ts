@@ -18,7 +18,9 @@ export function misfitIn({ clauses, branches = [] }: Query, fields: Fields): Cla
 
 function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
   return clauses.find(({ field, operator, operands }) => {
-    const ranks = new Set(operands.filter((operand) => operand !== null).map(rankOf))
+    // A URL's `null` is also read as a text.
+    const untyped: readonly Key[] = operands.includes(null) ? [null, undefined, 'null'] : []
+    const ranks = new Set(operands.filter((operand) => !untyped.includes(operand)).map(rankOf))
     if (!OPERATORS[operator].isNegative || ranks.size === 0) return false
     return examplesAt(fields, field).some(
       (key) => key !== undefined && key !== null && !ranks.has(rankOf(key)),
@@ -32,12 +34,12 @@ function examplesAt(fields: Fields, field: string): readonly Key[] {
 }
 
 /**
- * Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. A query that also tests a
- * field by `exists` knows that it may be missing.
+ * Names the fields of the conditions that an entry meets by lacking the field, as with `ne` or `null`. A query that also
+ * tests a field by `exists` knows that it may be missing.
  */
 export function negatedIn({ allClauses }: Query): Set<string> {
-  const negative = allClauses.filter(({ operator }) => OPERATORS[operator].isNegative)
-  const fields = new Set(negative.map(({ field }) => field))
+  const metByLack = allClauses.filter(({ holds }) => holds(undefined, () => undefined))
+  const fields = new Set(metByLack.map(({ field }) => field))
   for (const { field, operator } of allClauses) if (operator === 'exists') fields.delete(field)
   return fields
 }

@@ -31,6 +31,8 @@ interface Operator {
   readonly takesArrays?: true
   /** True if the operator negates another one. Inside an array, every value must then pass. */
   readonly isNegative?: true
+  /** True if the operand `null` also stands for a missing field. */
+  readonly nullIsMissing?: true
   /** Picks the values inside arrays that decide the test, so that it need not see each. Default: all. */
   readonly deciding?: (
     whole: WholeValue,
@@ -51,6 +53,7 @@ const SCALAR = [...ORDERED, 'boolean', 'null']
 function equality(isEqual: boolean): Operator {
   return {
     takes: SCALAR,
+    nullIsMissing: true,
     ...(isEqual ? { lists: 'values' } : { isNegative: true }),
     deciding: ({ elements }, operands) =>
       elements!.size < operands.length ? elements! : operands.filter((key) => elements!.has(key)),
@@ -164,6 +167,16 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
       return (key) => (key !== undefined) === exists
     },
   },
+}
+
+/**
+ * Adds the key of a missing field to operands where `null` stands for it. Scans, indexes and views all look up a
+ * condition's operands, so none of them needs a rule for `null`.
+ */
+export function withMissing(operator: keyof Operators, operands: readonly Key[]): readonly Key[] {
+  return OPERATORS[operator].nullIsMissing && operands.includes(null)
+    ? [...operands, undefined]
+    : operands
 }
 
 /** True if the operator is applied to each value of a field inside an array. The others take them as one array. */

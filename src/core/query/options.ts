@@ -3,8 +3,9 @@ export type Operand = string | number | bigint | boolean | null
 
 /** Conditions on one field; all must hold. Numbers are compared only with numbers, and texts with texts. */
 export interface Operators<V = Operand, Element = Operand> {
+  /** In `eq`, `ne`, `in` and `notIn`, `null` also stands for a missing field. */
   readonly eq?: V
-  /** Matches all that `eq` does not, also entries without the field. */
+  /** Matches all that `eq` does not. So it matches entries without the field, unless it is `null`. */
   readonly ne?: V
   readonly lt?: V
   readonly lte?: V
@@ -51,7 +52,11 @@ type Direction = 'asc' | 'desc'
 /** Checks only the first field, since all combinations of a wide type would exceed TypeScript's limit for unions. */
 type SortTerms<T> = `${Field<T>}:${Direction}${'' | `,${string}:${Direction}`}`
 
-type Compared<T, Name> = Name extends keyof T ? OperandFor<T[Name]> : Operand
+type NullIfOptional<V> = undefined extends V ? null : never
+
+type Compared<T, Name> = Name extends keyof T
+  ? OperandFor<T[Name]> | NullIfOptional<T[Name]>
+  : Operand
 
 type ElementOf<V> = unknown extends V
   ? Operand

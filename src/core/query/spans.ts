@@ -17,8 +17,11 @@ export const TYPE_SPANS: readonly Span[] = [
 export function spansOf(field: string, clauses: readonly Clause[]): Span[] {
   let [low, high]: Span = [undefined, COMPOSITE]
   for (const clause of clauses.filter((each) => each.field === field)) {
-    if (isEquality(clause))
-      return [...new Set(clause.operands)].sort(compareKeys).map((key) => [key, key])
+    if (isEquality(clause)) {
+      // Sort the spans and not the keys, since `sort` puts `undefined` last without comparing it.
+      const spans = Array.from(new Set(clause.operands), (key): Span => [key, key])
+      return spans.sort(([a], [b]) => compareKeys(a, b))
+    }
     const [from, to] = OPERATORS[clause.operator].span(clause.operands[0], field)
     if (compareKeys(from, low) > 0) low = from
     if (compareKeys(to, high) < 0) high = to

@@ -79,12 +79,23 @@ function timeOf(given: unknown): bigint {
   return typeof given === 'string' && /^\d{1,19}$/.test(given) ? BigInt(given) : (given as bigint)
 }
 
-/** Serializes as JSON with exact bigints and sorted fields, so that equal values give the same text. */
+/**
+ * Serializes as JSON with exact bigints and sorted fields, so that equal values give the same text.
+ * @throws TypeError if JSON can't express a part
+ */
 export function exactJson(value: unknown): string {
+  return printExactly(value, '')
+}
+
+/** @param field the names that lead to the value, with dots */
+function printExactly(value: unknown, field: string): string {
+  if (value === undefined && field !== '') throw new TypeError(`'${field}' is undefined`)
   if (typeof value === 'bigint') return `${value}`
   if (value === Infinity || value === -Infinity) return `${Math.sign(value)}e999`
-  if (Array.isArray(value)) return `[${Array.from(value, exactJson).join()}]`
+  if (Array.isArray(value))
+    return `[${Array.from(value, (each, at) => printExactly(each, `${field}[${at}]`)).join()}]`
   if (!isObject(value) || Object.keys(value).length === 0) return jsonOf(value)
-  const names = Object.keys(value).sort()
-  return `{${names.map((name) => `${jsonOf(name)}:${exactJson(value[name])}`).join()}}`
+  const print = (name: string) =>
+    `${jsonOf(name)}:${printExactly(value[name], field === '' ? name : `${field}.${name}`)}`
+  return `{${Object.keys(value).sort().map(print).join()}}`
 }

@@ -174,11 +174,10 @@ function holds(entry: Entry, field: string, operator: string, given: unknown): b
     return typeof whole === 'string' && plain(whole).includes(plain(given))
   if (operator.startsWith('has'))
     return Array.isArray(whole) && [given].flat().some((each) => whole.includes(each))
-  if (operator === 'ne' || operator === 'notIn') return ![given].flat().includes(value)
+  if (operator === 'eq' || operator === 'in') return [given].flat().includes(value ?? null)
+  if (operator === 'ne' || operator === 'notIn') return ![given].flat().includes(value ?? null)
   if (operator === 'since') return MOMENTS.get(value)! >= MOMENTS.get(given)!
   if (operator === 'before') return MOMENTS.get(value)! < MOMENTS.get(given)!
-  if (operator === 'eq') return value === given
-  if (operator === 'in') return (given as unknown[]).includes(value)
   if (operator === 'exists') return (value !== undefined) === given
   const [a, b] = [value as string, given as string]
   if ((typeof a).replace('bigint', 'number') !== (typeof b).replace('bigint', 'number'))
