@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Registry } from 'prom-client'
+import type { Registry } from '@prometheus-io/client'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { MigrationReport } from '../core/fleet/report.ts'

@@ -6,7 +6,7 @@ import {
 } from 'fastify'
 import { maxHeaderSize, type Server as HttpServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { Registry } from 'prom-client'
+import type { Registry } from '@prometheus-io/client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
@@ -100,7 +100,7 @@ export class Server {
   readonly store: Store
   /** The HTTP application; add routes and hooks of your own before {@link listen}. */
   readonly app: FastifyInstance
-  /** The prom-client registry served at `GET /metrics`. Add your own metrics, without the prefix `skerry_`. */
+  /** The registry behind `GET /metrics`. Add your own metrics by `@prometheus-io/client`, without the prefix `skerry_`. */
   readonly metrics: Registry
   readonly #text: State
   readonly #options: ResolvedOptions

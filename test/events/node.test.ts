@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { wallMs } from '../../src/core/env.ts'
 import { exportEvents } from '../../src/events.ts'

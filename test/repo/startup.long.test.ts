@@ -85,7 +85,7 @@ test.each(['index', 'cluster', 'events', 'client'])(
   'importing %s loads no package that only some programs need',
   (door) => {
     const { packages } = reached(`src/${door}.ts`, loadedWith)
-    const rare = /^(ajv|better-auth|ioredis|jose|undici|pg|prom-client|classic-level)/
+    const rare = /^(ajv|better-auth|ioredis|jose|undici|pg|@prometheus-io|classic-level)/
     expect(packages.filter((name) => rare.test(name))).toEqual([])
   },
 )

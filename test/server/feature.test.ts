@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Gauge } from 'prom-client'
+import { Gauge } from '@prometheus-io/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer, type Feature, type ServerOptions } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'

@@ -1,5 +1,5 @@
-import { Counter, Gauge } from 'prom-client'
-import type { Registry } from 'prom-client'
+import { Counter, Gauge } from '@prometheus-io/client'
+import type { Registry } from '@prometheus-io/client'
 import type { Coordinator } from '../coordinator.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
@@ -81,7 +81,13 @@ export function eventMetrics(registry: Registry, coordinator: Coordinator): void
         gauge.set({ consumer: one.name }, readStopped(one))
     }
     const name = `skerry_events_consumer_${what}`
-    const gauge: Gauge = new Gauge({ name, help, labelNames: ['consumer'], registers, collect })
+    const gauge: Gauge<'consumer'> = new Gauge({
+      name,
+      help,
+      labelNames: ['consumer'],
+      registers,
+      collect,
+    })
   }
   for (const [what, help, read] of COUNTERS) {
     const collect = () => {

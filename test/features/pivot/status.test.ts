@@ -1,4 +1,4 @@
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { expect, test } from 'vitest'
 import type { FollowedKey } from '../../../src/features/pivot/following/follower.ts'
 import type { PivotStatus } from '../../../src/features/pivot/pivot.ts'

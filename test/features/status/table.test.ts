@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { expect, test } from 'vitest'
 import { FINDING_KINDS, FINDINGS } from '../../../src/core/fleet/findings.ts'
 import { addFleetMetrics } from '../../../src/features/status/metrics/fleet.ts'

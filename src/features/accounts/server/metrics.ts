@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client'
+import { Gauge, type Registry } from '@prometheus-io/client'
 import type { Cleaner } from './cleaner.ts'
 import type { Directory } from './directory.ts'
 import type { Limits } from './limits.ts'
@@ -14,10 +14,10 @@ export function addAccountMetrics(registry: Registry, { directory, limits, clean
   const add = (
     name: string,
     help: string,
-    fill: (gauge: Gauge) => void,
+    fill: (gauge: Gauge<string>) => void,
     labelNames: string[] = [],
   ) => {
-    const gauge: Gauge = new Gauge({
+    const gauge: Gauge<string> = new Gauge({
       name,
       help,
       labelNames,

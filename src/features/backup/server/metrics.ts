@@ -1,4 +1,4 @@
-import { Gauge } from 'prom-client'
+import { Gauge } from '@prometheus-io/client'
 import { wallMs } from '../../../core/env.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import type { LastBackup } from './last-backup.ts'

@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client'
+import { Gauge, type Registry } from '@prometheus-io/client'
 import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import { peerName } from '../protocol/address.ts'
 import type { pivotStatus } from './status.ts'

@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { Gauge, type Registry } from 'prom-client'
+import { Gauge, type Registry } from '@prometheus-io/client'
 import { nothingToReport } from '../../../core/fleet/findings.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { scanData } from '../../../core/json-scan.ts'

@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client'
+import { Gauge, type Registry } from '@prometheus-io/client'
 import { type Verdict, verdictOf } from '../verdict.ts'
 import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { Socket } from 'node:net'
 import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
-import { Counter, Gauge, type Registry } from 'prom-client'
+import { Counter, Gauge, type Registry } from '@prometheus-io/client'
 import { MAX_NAMED_PEERS, type NodeParts } from '../../../server/feature.ts'
 import type { KeyLag } from '../../../sync/peers/lag.ts'
 import { MONITORS } from '../../../server/access/policy.ts'

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { Counter, Histogram, type MetricValueWithName, type Registry } from 'prom-client'
+import { Counter, Histogram, type MetricValueWithName, type Registry } from '@prometheus-io/client'
 
 /** Upper bounds of the buckets of durations, in seconds. */
 const BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10]
@@ -16,11 +16,11 @@ const NO_ROUTE = 'none'
 const FIGURES = Symbol('figures')
 
 /**
- * Counts HTTP requests and their durations. It uses plain counters until a scrape, because prom-client's lookup of
+ * Counts HTTP requests and their durations. It uses plain counters until a scrape, because the library's lookup of
  * labels and buckets would slow down every request.
  */
 export class RequestFigures {
-  readonly #requests: Counter
+  readonly #requests: Counter<Label | 'status'>
   readonly #durations: Durations
   readonly #routes = new Map<string, RouteFigures>()
 
@@ -80,7 +80,7 @@ class RouteFigures {
   }
 
   /** Adds this route's request counts to the Prometheus counter `requests`, and resets them. */
-  flush(route: string, requests: Counter): void {
+  flush(route: string, requests: Counter<Label | 'status'>): void {
     for (const [method, { statuses }] of this.series) {
       for (const [status, count] of statuses) {
         requests.inc({ method, route, status: String(status) }, count)
@@ -99,7 +99,7 @@ class Durations extends Histogram<Label> {
     this.#routes = routes
   }
 
-  /** Returns the request duration histogram for a scrape. Overrides a prom-client method that its typings omit. */
+  /** Returns the request duration histogram for a scrape. Overrides a method that the library's typings omit. */
   async getForPromString() {
     const values = [...this.#routes].flatMap(([route, figures]) =>
       [...figures.series].flatMap(([method, series]) => series.values({ method, route })),
@@ -109,7 +109,7 @@ class Durations extends Histogram<Label> {
 
   override reset(): void {
     super.reset()
-    // The constructor of prom-client calls it too.
+    // The constructor of Histogram calls it too.
     if (!(#routes in this)) return
     for (const { series } of this.#routes.values()) for (const each of series.values()) each.reset()
   }

@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { Counter, Gauge } from 'prom-client'
+import { Counter, Gauge } from '@prometheus-io/client'
 import { expect, test, vi } from 'vitest'
 import { skerryError } from '../../../../src/core/errors.ts'
 import { machineEnv } from '../../../../src/server/machine/env.ts'
@@ -57,7 +57,7 @@ test('a request that is refused before its route is counted with it all the same
   expect(told).toContain(refused('/_skerry/status'))
 })
 
-test('reset by prom-client, durations begin anew', async () => {
+test('reset by the registry, durations begin anew', async () => {
   const { url, metrics } = await runningNode()
   const count = 'skerry_http_request_duration_seconds_count{method="GET",route="/*"}'
   await fetch(`${url}/none`)

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { Gauge, Registry } from 'prom-client'
+import { Gauge, Registry } from '@prometheus-io/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { APP_PATH } from '../../../../src/core/rollout.ts'
 import { worstOf } from '../../../../src/features/status/metrics/fleet.ts'
