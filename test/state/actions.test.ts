@@ -135,9 +135,12 @@ test.each(BUGS)(
     })
     run.mockImplementationOnce(bug as never)
     const first = call('a')
-    const delivering = deliver(first, queued('set', 'later', 1))
+    const next = queued('set', 'later', 1)
+    const delivering = deliver(first, next)
     await pass(10_000)
-    const [failure, later] = await delivering
+    const [failure, ...unanswered] = await delivering
+    expect(unanswered).toEqual([])
+    const [later] = await deliver(next)
     expect([failure, later]).toMatchObject([{ ...code('ACTION_FAILED'), status: 424 }, 'written'])
     expect(resultsJson([failure!])).not.toContain('secret')
     expect((await paths()).sort()).toEqual(['later', 'stock/tickets'])
