@@ -44,6 +44,23 @@ test('patches after the refusal count too, and a sum names the refused entry unt
   expect(await total()).toStrictEqual({ count: 1, sum: 80, source: 'device' })
 })
 
+test('a patch corrects a creation whose unique value was taken', async () => {
+  const node = await runningNode({ unique: { [GLOB]: ['receipt'] } })
+  const device = tablet({ keep: [GLOB] })
+  await (await device.start()).set('expenses/fuel', { receipt: 'A', cents: 80 })
+  await node.state.set('expenses/tea', { receipt: 'A' })
+  await node.state.set('expenses/cake', { receipt: 'B' })
+  const client = await device.visit(node)
+  await expect(client.patch('expenses/fuel', { receipt: 'B' })).rejects.toMatchObject({
+    code: 'SKERRY_VALUE_TAKEN',
+  })
+  expect(await client.patch('expenses/fuel', { receipt: 'C' })).toMatchObject({
+    outcome: 'written',
+  })
+  expect((await node.state.get('expenses/fuel'))?.data).toEqual({ receipt: 'C', cents: 80 })
+  expect(client.sync.state).toMatchObject({ pending: 0, refused: [] })
+})
+
 test('the automatic retry of a creation takes no failed patch along', async () => {
   let limit = 100
   const write = (_: string, data: unknown) => {

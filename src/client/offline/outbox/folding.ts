@@ -139,5 +139,5 @@ export function withFold(
 }
 
 function isInvalid({ code }: Pick<Refusal, 'code'>): boolean {
-  return code === 'SKERRY_SCHEMA_VIOLATED' || code === 'SKERRY_FILTER_REFUSED'
+  return /^SKERRY_(SCHEMA_VIOLATED|FILTER_REFUSED|VALUE_TAKEN)$/.test(code)
 }
