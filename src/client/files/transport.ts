@@ -192,6 +192,17 @@ export class FileTransport {
     if (!response.ok && response.status !== 416 && !isArriving) jsonOf(response, text)
   }
 
+  /** False if the node is sure that no entry lacks the file after a write or call of this caller. */
+  async mayAwait({ $file }: FileReference): Promise<boolean> {
+    const target = `${FILES_ROUTE}?file=${$file}`
+    const ask = async () => ({ headers: {} })
+    const { response, text } = await this.#ask(target, new Patience(this.#platform), ask)
+    // A node of 0.9.0 takes this address for the path of an entry.
+    if (response.status === 400 || response.status === 403) return true
+    if (!response.ok) jsonOf(response, text)
+    return response.status !== 204
+  }
+
   /** True if the node lets this caller refer to the file without sending it. */
   async mayRefer({ $file, size }: FileReference): Promise<boolean> {
     const target = `${FILES_ROUTE}?file=${$file}&size=${size}`

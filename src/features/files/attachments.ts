@@ -99,6 +99,15 @@ export class Attachments {
     return claims.some((claim) => claim.isTrusted && claim.owner === owner)
   }
 
+  /** True if an entry still refers to the file by an open claim of the bearer. */
+  async isLacking({ owner }: Bearer, file: string): Promise<boolean> {
+    const { ledger, store } = this.#context
+    for (const claim of await ledger.list('claim', file))
+      if (claim.owner === owner && filesIn((await store.read(claim.path!))?.data).includes(file))
+        return true
+    return false
+  }
+
   /** Lists the files of the bearer's open claims, as far as their entries still refer to them. */
   async listAwaited({ owner }: Bearer, limit: number): Promise<string[]> {
     const { ledger, store, env } = this.#context

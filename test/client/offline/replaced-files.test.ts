@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
-import type { Client, FileReference } from '../../../src/client.ts'
+import { type Action, type Client, type FileReference, runAction } from '../../../src/client.ts'
 import type { ServerOptions } from '../../../src/index.ts'
 import { Line } from '../../features/files/line.ts'
 import { arrives, photo } from '../../features/files/scene.ts'
+import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { tablet } from './tablet.ts'
 
@@ -116,4 +117,42 @@ test('a file is sent if a read filter hides its reference from the writer', asyn
   await expect.poll(() => online.sync.state.files.unsent).toBe(0)
   isHidden = false
   await arrives(node, PATH, video)
+})
+
+const fileTicket = (moves: boolean): Action<null> => ({
+  run: async (read) => [
+    { op: 'set', path: 'archive/1', data: (await read.get(PATH))!.data },
+    ...(moves ? [{ op: 'delete', path: PATH } as const] : []),
+  ],
+})
+const ACTIONS = { 'move/*': fileTicket(true), 'copy/*': fileTicket(false) }
+
+const FILINGS: [string, (client: Client) => Promise<unknown>][] = [
+  ['moves it', (client) => runAction(client, 'move/*', ACTIONS['move/*'], null)],
+  ['moves it without a guess', (client) => client.push('move/*', {})],
+  [
+    'copies it without a guess, before a delete',
+    (client) => Promise.all([client.push('copy/*', {}), client.delete(PATH)]),
+  ],
+]
+
+test.each(FILINGS)('a file is sent if an offline call %s', async (_, file) => {
+  const { node, line, device, client, video } = await attached({ actions: ACTIONS })
+  await file(client)
+  const online = await device.visit(line)
+  await expect.poll(() => online.sync.state.files.unsent).toBe(0)
+  await online.erase()
+  expect(await node.state.get(PATH)).toBeNull()
+  await arrives(node, 'archive/1', video)
+})
+
+test('a node of 0.9.0 gets a file that a call has moved', async () => {
+  const { createServer } = await releasedBuild('c1dcbf44')
+  const node = await createServer({ memory: true, port: 0, actions: ACTIONS })
+  onTestFinished(() => node.close())
+  await node.listen()
+  const { device, client, video } = await attached()
+  await FILINGS[0]![1](client)
+  await device.visit(node)
+  await arrives(node, 'archive/1', video)
 })

@@ -68,6 +68,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/history/*': [DELETERS],
   'DELETE /_skerry/history/*': [OPERATORS],
   'POST /_skerry/files': [WRITERS],
+  'GET /_skerry/files': [KNOWN],
   'GET /_skerry/files/*': [READERS],
   'GET /_skerry/export': ['operator'],
   'GET /_skerry/backup': ['operator'],

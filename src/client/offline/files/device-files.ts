@@ -540,6 +540,8 @@ export class DeviceFiles implements LocalFiles {
     // The node does not say what a hidden entry refers to, so a refused removal must be seen here.
     if (refused.some(({ write }) => touches(write) && !refers(write))) return 'send'
     for (const path of row.paths) if (await isReferenced(transport, path, row.file)) return 'send'
+    // An action may have copied the reference to a path that the device does not know.
+    if (await transport.mayAwait(row.file).catch(ignoreUnsupported)) return 'send'
     return refused.some(({ write }) => refers(write)) ? 'wait' : 'drop'
   }
 

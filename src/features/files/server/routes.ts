@@ -30,6 +30,12 @@ export const operations: Record<string, Operation> = {
     query: ['path', 'file', 'size'],
     headers: ['Upload-Offset'],
   },
+  [`GET ${FILES_ROUTE}`]: {
+    summary:
+      'Answers 202 if an entry lacks this file after a write or call of the caller, and otherwise 204.',
+    answers: { 202: null, 204: null },
+    query: ['file'],
+  },
   [`GET ${FILES_ROUTE}/*`]: {
     summary: 'A file that the entry refers to.',
     answers: { 200: UNKNOWN_TYPE, 206: UNKNOWN_TYPE, 304: null, 416: null },
@@ -66,6 +72,12 @@ export function fileRoutes(app: FastifyInstance, state: State, files: Files): vo
       }
     },
   )
+  // The answer tells only of the caller's own writes and calls, so it needs no permission.
+  app.get(FILES_ROUTE, { config: { access: 'within' } }, async ({ principal, raw }, reply) => {
+    const file = checkHash(targetQuery(raw.url!).get('file') ?? '')
+    const isLacking = await files.parts.attachments.isLacking(bearerOf(principal), file)
+    return reply.code(isLacking ? 202 : 204).send()
+  })
   const access = (request: FastifyRequest) => unlessConditional(request, 'read', pathOf(request))
   app.get(`${FILES_ROUTE}/*`, { config: { access } }, async (request, reply) => {
     const [path, query, { volume }] = [pathOf(request), targetQuery(request.raw.url!), files.parts]
@@ -114,8 +126,7 @@ async function upload(
     const takeCharged = () => chargedWhole(allowance, pieces, take)
     return { ...(await chargedAttachments(allowance, paths, takeCharged)), type }
   }
-  if (!FILE_HASH.test(file))
-    throw skerryError('REQUEST_INVALID', "'file' takes a SHA-256 in lower-case hex")
+  checkHash(file)
   const [size, at] = [
     countOf('size', query.get('size')),
     countOf(OFFSET_HEADER, headers[OFFSET_HEADER] ?? '0'),
@@ -153,6 +164,11 @@ export async function* inPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
     length += chunk.length
   }
   if (length > 0) yield Buffer.concat(parts)
+}
+
+function checkHash(file: string): string {
+  if (FILE_HASH.test(file)) return file
+  throw skerryError('REQUEST_INVALID', "'file' takes a SHA-256 in lower-case hex")
 }
 
 function pathOf({ raw }: FastifyRequest): string {
