@@ -12,7 +12,6 @@ import type { Conflict } from '../sync/options.ts'
 import type { Principal } from './access/access.ts'
 import { isNode } from './access/policy.ts'
 import { logAppError, silent, warnOperator } from './log.ts'
-import { mergeWarning } from './merge-warning.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
 
@@ -52,7 +51,6 @@ export function stateOn(
     readOnly: pulledKeys(options.allKeys),
     checkPath: ownStoreRefusal(store, options),
     evictAfterMs: options.evictAfterMs,
-    mergedUnchecked: mergeWarning(env, options.logger),
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
     scannedByKeep: (glob, fields) =>

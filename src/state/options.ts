@@ -1,6 +1,5 @@
 import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
-import type { UncheckedMerge } from './rules/rules.ts'
 import type { DeviceConflict } from '../store/entry-store.ts'
 import type { Store } from '../store/store.ts'
 import type { HistoryCounts } from './rules/history-retention.ts'
@@ -54,8 +53,6 @@ export interface StateOptions {
   /** Called after the commit of a device's write that has replaced a value unseen. It must not throw. */
   readonly onDeviceConflict?:
     ((conflict: NonNullable<DeviceConflict['versions']>) => void) | undefined
-  /** Called after the commit of a device's write whose merge is not what the filter of `pattern` has accepted. */
-  readonly mergedUnchecked?: (merge: UncheckedMerge) => void
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
   /** Called once for a glob that is scanned, since no index serves these fields of a conditional permission. */

@@ -151,17 +151,12 @@ test.each([
   },
 )
 
-test('a late patch that leaves a computed field stale is reported, and no other', async () => {
+test('a late patch is converted once, and computed fields follow from its merge', async () => {
   const cents = z.number().transform((euros) => euros * 100)
   const schema = z
     .object({ cents, days: z.int(), rate: z.int(), total: z.int().optional() })
     .transform((line) => ({ ...line, total: line.days * line.rate }))
-  const reported: string[] = []
-  const mergedUnchecked = ({ path }: { path: string }) => void reported.push(path)
-  const { state, values, env } = await scene({
-    filters: { 'stops/*': { schema } },
-    mergedUnchecked,
-  })
+  const { state, values, env } = await scene({ filters: { 'stops/*': { schema } } })
   const newer = { 'stops/1': { cents: 2 }, 'stops/2': { days: 2 } }
   for (const [path, patch] of Object.entries(newer)) {
     await values.set(path, { cents: 1, days: 1, rate: 1 })
@@ -173,7 +168,10 @@ test('a late patch that leaves a computed field stale is reported, and no other'
       { kind: 'patch', path, data: '{"cents":3,"days":3,"rate":5}', stamp },
     ])
   }
-  expect(reported).toEqual(['stops/2'])
+  expect((await values.list('stops/*')).map(({ data }) => data)).toEqual([
+    { cents: 300, days: 2, rate: 5, total: 10 },
+    { cents: 200, days: 3, rate: 5, total: 15 },
+  ])
 })
 
 test('a date is stored as text, and an output that the schema would refuse is not stored', async () => {

@@ -3,9 +3,26 @@ import { type Entry, type Hash, timestampOf } from '../entry.ts'
 import { NS_PER_MS } from '../env.ts'
 import type { HybridClock } from '../hlc.ts'
 import { FRESH_NS } from './device-writes.ts'
-import { applyPaged, paged, plain, type Version, withNullsCounted } from './encoding/paged.ts'
+import {
+  applyPaged,
+  joinPaged,
+  paged,
+  plain,
+  type Version,
+  withNullsCounted,
+} from './encoding/paged.ts'
 import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
+import {
+  copyFields,
+  createCounterTest,
+  dateAfterRaised,
+  findDifferences,
+  hasRaised,
+  raisedOrigin,
+  withoutEarlierRaised,
+  withoutLaterAdditions,
+} from './late-write.ts'
 import { MAX_CHANGED_FIELDS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
 import { recoveredIn } from './recovered.ts'
@@ -29,6 +46,7 @@ import {
   inDoubt,
   isWrite,
   lastAssignment,
+  lastWrite,
   latestWithin,
   revertOrigin,
   type Timestamped,
@@ -83,6 +101,10 @@ export interface ClientWrite extends Timestamped {
   readonly id: bigint
   /** The client's id when it first sent the write. */
   readonly outbox: string
+  /** The timestamp that the device first gave to the write. */
+  readonly minted: bigint
+  /** True if a write filter or a schema must see the merge of the write with newer changes. */
+  readonly isJudged: boolean
   /** True if readers see no entry at the path. */
   readonly isMissing: boolean
   /** True if a write filter or a schema must see an addition, which therefore can't wait here for its entry. */
@@ -91,8 +113,11 @@ export interface ClientWrite extends Timestamped {
   readonly isAtOnlyNode: boolean
   /** True if this node may have evicted the entry, with its own earlier additions. */
   readonly mayBeEvicted: boolean
-  /** Applies the write and the filters to the entry, or to other data. Null is a delete, and undefined a refusal. */
-  decide(data?: string): string | null | undefined
+  /**
+   * Applies the write and the filters to the entry, or to other data. Null is a delete, and undefined a refusal.
+   * @param merge gets the result of the write, and returns the data for the filters
+   */
+  decide(data?: string, merge?: (raw: string) => string): string | null | undefined
   /** Makes the entry that the write leaves if it replaces the whole one. */
   wholeEntry(data: string | null): Entry
 }
@@ -108,6 +133,12 @@ export interface Revert extends Pick<LocalWrite, 'next' | 'by'> {
 
 /** The outcome of a client's write, and the entry to store, if there is one. */
 export type Outcome = readonly ['written' | 'partly' | 'overruled' | 'known' | 'left', Entry?]
+
+/** A late write as its device has made it, merged with the newer changes. */
+interface RawMerge {
+  readonly data: string
+  readonly outcome: 'written' | 'partly' | 'overruled'
+}
 
 /** Makes the entry that follows a stored one. */
 export class EntryWriter {
@@ -194,10 +225,11 @@ export class EntryWriter {
 
   /** Merges the write of an offline client. An entry that never existed is a tombstone with the timestamp 0. */
   deliver(write: ClientWrite): Outcome {
-    const { edit, amounts, id, author } = write
+    const { amounts, id, author } = write
     const version = versionIn(this.#entry)
     const { whole } = version
     if (isWrite(whole, write) || (id !== 0n && hasWrite(version, write))) return ['known']
+    if (write.isJudged && hasRaised(version, originOfRaised(write))) return ['known']
     const { clock } = this.#node
     const now = clock.time()
     const least = amounts ? additionTimestamp(version, amounts, write.stamp, clock) : write.stamp
@@ -229,19 +261,81 @@ export class EntryWriter {
         return [outcome, waiting]
       if (outcome === 'overruled') return [outcome]
     }
-    const data = write.decide()
+    const isLate = write.isJudged && lastWrite(version).stamp >= stamp
+    let raw: RawMerge | undefined
+    const mergeRaw = (text: string): string => {
+      raw = this.#mergeRaw(version, text, write, editor)
+      return raw?.data ?? text
+    }
+    const data = write.decide(undefined, isLate ? mergeRaw : undefined)
     if (data === undefined) return ['left']
-    if (edit === undefined || !isObject(data)) return this.#replace(version, write.wholeEntry(data))
-    const changes = this.#asOfItsTime(version, this.#changesOf(version, data, edit), write)
+    if (raw?.outcome === 'overruled') return ['overruled']
+    if (write.edit === undefined || !isObject(data)) {
+      const replaced = this.#replace(version, write.wholeEntry(data))
+      const [, entry] = replaced
+      if (!raw || !entry?.members || !isObject(data)) return replaced
+      const joined = versionIn(entry)
+      const settled = this.#settle(joined, data, raw, write)
+      if (settled === undefined) return ['left']
+      return [raw.outcome, settled === joined ? entry : this.#successor(settled, 0n)]
+    }
+    const changes = this.#asOfItsTime(version, this.#changesOf(version, data, write.edit), write)
     if (changes === undefined) return ['left']
-    // Only the additions move. A moved assignment would make the device's next write look like a repeat.
-    const addedAt = tiesWithDefault(version, changes.added, stamp) ? stamp + 1n : stamp
+    const addedAt = dateAdditions(version, changes, write, stamp)
     const next = this.#apply(version, changes, { addedAt, ...editor })
-    const standing = countStanding(next, changes, editor, addedAt)
-    const isWhole = standing === changes.set.length + changes.added.length
-    if ((standing === 0 && !isWhole) || this.#isTooLate(version, next, stamp)) return ['overruled']
-    const entry = this.#successor(inDoubt(next, elsewhere.length > 0 ? stamp : 0n), 0n)
-    return [isWhole ? 'written' : 'partly', entry]
+    // After a raw merge, only counters can still lose.
+    const set = raw ? changes.set.filter(createCounterTest(next)) : changes.set
+    const outcome = judgeOutcome(next, { ...changes, set }, editor, addedAt)
+    const isLost = outcome === 'overruled' && (!raw || amounts !== undefined)
+    if (isLost || this.#isTooLate(version, next, stamp)) return ['overruled']
+    const settled = raw ? this.#settle(next, data, raw, write) : next
+    if (settled === undefined) return ['left']
+    const entry = this.#successor(inDoubt(settled, elsewhere.length > 0 ? stamp : 0n), 0n)
+    return [outcome === 'written' ? (raw?.outcome ?? outcome) : 'partly', entry]
+  }
+
+  /** Merges the result of a late write before any filter has seen it. Undefined if it has no fields to merge. */
+  #mergeRaw(
+    version: Version,
+    raw: string,
+    write: ClientWrite,
+    editor: Editor,
+  ): RawMerge | undefined {
+    if (!isObject(raw)) return undefined
+    const base = withoutEarlierRaised(withNullsCounted(version), originOfRaised(write))
+    if (write.edit === undefined) {
+      const merged = joinPaged(base, versionIn(write.wholeEntry(raw)))
+      if (merged === base) return undefined
+      const outcome = isOverwrittenIn(merged, raw) ? 'partly' : 'written'
+      return { data: withoutLaterAdditions(merged, editor, raw), outcome }
+    }
+    const changes = this.#changesOf(base, raw, write.edit)
+    if (editor.stamp > floorFor(base, changes)) return { data: raw, outcome: 'written' }
+    const addedAt = dateAdditions(base, changes, write, editor.stamp)
+    const merged = this.#apply(base, changes, { addedAt, ...editor })
+    const outcome = judgeOutcome(merged, changes, editor, addedAt)
+    return { data: withoutLaterAdditions(merged, editor, raw), outcome }
+  }
+
+  /**
+   * Raises the values of `data`, the filters' result for a late write, that have lost in `merged`. Counters keep their
+   * rule. If they have other values now, the filters judge those too.
+   * @returns undefined if the filters refuse those values
+   */
+  #settle(merged: Version, data: string, raw: RawMerge, write: ClientWrite): Version | undefined {
+    const { counters, others } = findDifferences(merged, data)
+    let set = others
+    if (counters.length > 0) {
+      const again = write.decide(undefined, () => copyFields(counters, merged.object, raw.data))
+      if (!isObject(again)) return undefined
+      data = again
+      set = findDifferences(merged, data).others
+    }
+    if (set.length === 0) return merged
+    const author = { ...write.author, origin: originOfRaised(write) }
+    const editor = this.#editor({ stamp: this.#ceiling + 1n, author }, 0n, this.#node.clock.time())
+    const object = copyFields(set, data, merged.object)
+    return this.#apply(merged, { set, added: [], object }, editor)
   }
 
   /**
@@ -320,7 +414,8 @@ export class EntryWriter {
     if (winner === this.#entry) return ['overruled']
     if (winner.data !== null && this.#isTooLate(version, versionIn(winner), timestampOf(entry)))
       return ['overruled']
-    return [isOverwrittenIn(winner, entry) ? 'partly' : 'written', winner]
+    const isPartly = winner.members !== undefined && isOverwrittenIn(versionIn(winner), entry.data)
+    return [isPartly ? 'partly' : 'written', winner]
   }
 
   /** True for a counter reset older than the horizon that would leave its counter uncertain for good. */
@@ -387,10 +482,26 @@ function addedBy(amounts: Edit): Changes['added'] {
   return leavesOf(amounts) as Changes['added']
 }
 
-/** True if a later write has given another value to a field of the whole write `entry`. */
-function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
-  if (merged.members === undefined || !isObject(data)) return false
-  const version = versionIn(merged)
+function originOfRaised({ author, minted }: ClientWrite): string {
+  return raisedOrigin(author.origin, minted)
+}
+
+/** Only the additions of a write move. A moved assignment would make the device's next write look like a repeat. */
+function dateAdditions(version: Version, { added }: Changes, write: ClientWrite, stamp: bigint) {
+  const least = tiesWithDefault(version, added, stamp) ? stamp + 1n : stamp
+  return write.isJudged ? dateAfterRaised(version, added, least, originOfRaised(write)) : least
+}
+
+/** Tells whether all, some or none of the changes of a write stand in a version that has it. */
+function judgeOutcome(version: Version, changes: Changes, write: Timestamped, addedAt: bigint) {
+  const standing = countStanding(version, changes, write, addedAt)
+  if (standing === changes.set.length + changes.added.length) return 'written'
+  return standing === 0 ? 'overruled' : 'partly'
+}
+
+/** True if a later write has given another value to a field of the whole write of `data`. */
+function isOverwrittenIn(version: Version, data: string | null): boolean {
+  if (!isObject(data)) return false
   const [own, values] = [new FieldTree(data), withoutAdditions(plain(version))]
   return [...version.fields].some(([key, { assignment }]) => {
     const value = assignment && own.get(key)

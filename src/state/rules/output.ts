@@ -127,14 +127,6 @@ export function joinKey(field: readonly PropertyKey[]): string {
   return field.map((name) => keyOf(String(name))).join('\n')
 }
 
-/** True if the schema changes a value that it left alone `before`, so that it must depend on other fields. */
-export function isComputedAnew(now: Converted, before: Converted): boolean {
-  if (now.output === undefined || isEqual(now.input, now.output)) return false
-  if (!isRecord(now.input) || !isRecord(now.output))
-    return before.output !== undefined && isEqual(before.input, before.output)
-  return Object.keys(now.input).some((name) => isComputedAnew(pick(now, name), pick(before, name)))
-}
-
 function pick({ input, output, raw }: Converted, name: string | number): Converted {
   const read = (outer: unknown) =>
     isObject(outer) && Object.hasOwn(outer, name) ? outer[name] : undefined

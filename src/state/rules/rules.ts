@@ -44,12 +44,6 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** An entry that a late write has left in a state that its write filter or schema has not computed. */
-export interface UncheckedMerge {
-  readonly path: string
-  readonly pattern: string
-}
-
 export interface WriteRuleOptions extends OutputOptions {
   /** The entry that the write replaces. */
   readonly before?: Entry | undefined
@@ -71,7 +65,6 @@ export interface RulesOptions {
   readonly report: (failure: HookFailure) => void
   readonly actions?: Actions | undefined
   readonly tasks?: TaskRules
-  readonly mergedUnchecked?: ((merge: UncheckedMerge) => void) | undefined
 }
 
 /**
@@ -85,7 +78,6 @@ export class Rules {
   readonly #static: boolean
   readonly #readOnly: readonly string[]
   readonly #hooks: Hooks
-  readonly #mergedUnchecked: RulesOptions['mergedUnchecked']
   readonly #hash: Env['hash']
   readonly #matchers = new Map<Kind, RuleMatcher>()
   readonly #schemas = new Map<Rule, Schema>()
@@ -96,19 +88,10 @@ export class Rules {
    */
   constructor(
     filters: Filters,
-    {
-      env,
-      isStatic,
-      readOnly,
-      report,
-      mergedUnchecked,
-      actions = {},
-      tasks = NO_TASKS,
-    }: RulesOptions,
+    { env, isStatic, readOnly, report, actions = {}, tasks = NO_TASKS }: RulesOptions,
   ) {
     this.actions = new ActionTable(actions)
     this.tasks = tasks
-    this.#mergedUnchecked = mergedUnchecked
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
     this.#static = isStatic
@@ -204,14 +187,6 @@ export class Rules {
     return text
   }
 
-  /** Reports a stored merge that differs from the data that the rules have `accepted` for its late write. */
-  reportMerge(path: string, merged: string, accepted: string): void {
-    const isFiltered = this.filtersWrites(path)
-    if (!isFiltered && !this.#schemaOf(path)?.isStale(merged, accepted)) return
-    const { pattern } = this.#of(isFiltered ? 'write' : 'schema').of(path)!
-    this.#mergedUnchecked?.({ path, pattern })
-  }
-
   /** @throws SKERRY_SCHEMA_VIOLATED */
   assertSchema(path: string, text: string): void {
     this.#schemaOf(path)?.check(path, this.tasks.has(path) ? omitNodeFields(text) : text)
@@ -229,6 +204,14 @@ export class Rules {
       this.#isPresenceOnly(path) ||
       this.tasks.has(path)
     )
+  }
+
+  /**
+   * True if a write filter or a schema judges the merge of a late write. Not for a scheduled task, where storing their
+   * result would erase the record of a try.
+   */
+  judgesMerges(path: string): boolean {
+    return this.judgesWrites(path) && !this.tasks.has(path)
   }
 
   #isPresenceOnly(path: string): boolean {

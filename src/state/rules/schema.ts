@@ -4,14 +4,7 @@ import { isEqual } from '../../core/isolated.ts'
 import { isRecord } from '../../core/value.ts'
 import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
 import { hasAlternatives } from './ajv-unions.ts'
-import {
-  type Converted,
-  type Field,
-  isComputedAnew,
-  MISSING,
-  type OutputOptions,
-  OutputPrinter,
-} from './output.ts'
+import { type Converted, type Field, MISSING, type OutputOptions, OutputPrinter } from './output.ts'
 import { printSorted } from './print-sorted.ts'
 import {
   awaitStandard,
@@ -116,14 +109,6 @@ export class Schema {
       throw schemaError(path, text, blameSchema(fault).violation!)
     }
     return printed
-  }
-
-  /** True if the schema would compute other values for `merged` than it has, which are those of `accepted`. */
-  isStale(merged: string, accepted: string): boolean {
-    if (!this.#standard) return false
-    const converted = this.#convertStored(merged)
-    const before = this.#convertStored(accepted)
-    return isComputedAnew(converted, before)
   }
 
   #print(path: string, text: string, output: unknown, options: ConversionOptions) {

@@ -63,7 +63,7 @@ export function restoredEntry(
     next: context.clock.next(),
     by: authorName(by),
     isPurged: entry.data === null && (stored === undefined || wholeTimestamp(entry) <= horizon),
-    decide: (restored) => decide(visible(stored), false, false, restored),
+    decide: (restored) => decide(visible(stored), false, false, { restored }),
   })
 }
 
@@ -231,11 +231,14 @@ function mergedAt(
     amounts,
     id: (edit ?? amounts) ? idOf(`${outbox} ${minted}`, context) : 0n,
     outbox,
+    minted,
+    isJudged: delivery.isJudged === true,
     isMissing: seen === undefined,
     isFiltered: delivery.isFiltered === true,
     isAtOnlyNode: delivery.isAtOnlyNode === true,
     mayBeEvicted: delivery.mayBeEvicted === true,
-    decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
+    decide: (data, merge) =>
+      decide(data === undefined ? seen : { ...seen!, data }, false, false, merge && { merge }),
     wholeEntry: (data) => versionOf(path, first, data, { ...hand, stamp }),
   })
 }
