@@ -11,12 +11,7 @@ import { TimeSlice } from '../core/time-slice.ts'
 import { isObject, serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
-import {
-  conditionMistake,
-  idMistake,
-  watchMistake,
-  writeMistake,
-} from '../core/mistakes/arguments.ts'
+import { conditionMistake, deleteMistake, watchMistake } from '../core/mistakes/arguments.ts'
 import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
 import { guardUnawaited } from '../core/mistakes/unawaited.ts'
@@ -159,7 +154,6 @@ export class ValueState {
     data: T,
     options: WriteOptions = {},
   ): Promise<WrittenValue<T>> {
-    refuseMistake(idMistake(path))
     return this.#written<T>(await this.text.set(path, jsonText(data), options))
   }
 
@@ -176,7 +170,6 @@ export class ValueState {
     data: T,
     options: CommitOptions = {},
   ): Promise<WrittenValue<T>> {
-    refuseMistake(idMistake(glob))
     return this.#written<T>(await this.text.push(glob, jsonText(data), options))
   }
 
@@ -233,7 +226,7 @@ export class ValueState {
    * @example await state.delete('todos/*', { where: { done: true } })
    */
   async delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
-    refuseMistake(writeMistake({ ...options, op: 'delete', path: pattern }))
+    refuseMistake(deleteMistake(pattern, options))
     return this.text.delete(pattern, snapshotOf(options))
   }
 

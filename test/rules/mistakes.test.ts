@@ -93,14 +93,16 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
     GLOB,
     { orderBy: 'kind', after: { path: PATH, created: 1n } },
   ],
-  'an undefined id': ['RRR+.', 'set', 'tasks/undefined', {}],
-  'a null id': ['RRR+.', 'set', 'tasks/null', {}],
-  'an id that is not awaited': ['RRR+.', 'set', 'tasks/[object Promise]', {}],
-  'a push below an id that is NaN': ['RRR+.', 'push', 'users/NaN/tasks/*', {}],
-  'an id that only contains such a word': ['++++.', 'set', 'tasks/nullable', {}],
+  'an undefined id': ['RRRRR', 'set', 'tasks/undefined', {}],
+  'a null id': ['RRRRR', 'set', 'tasks/null', {}],
+  'an id that is not awaited': ['RRRRR', 'set', 'tasks/[object Promise]', {}],
+  'a push below an id that is NaN': ['RRRRR', 'push', 'users/NaN/tasks/*', {}],
+  'an id that only contains such a word': ['+++++', 'set', 'tasks/nullable', {}],
   'a delete of an undefined id': ['+++..', 'delete', 'tasks/undefined'],
   'a dotted key': ['RRRRR', 'patch', PATH, { 'price.net': 12 }],
   'an operator': ['RRRRR', 'patch', PATH, { price: { net: { $inc: 1 } } }],
+  'an operator in an addition': ['RRRRR', 'add', PATH, { $inc: { votes: 1 } }],
+  'a dollar in an addition': ['+++++', 'add', PATH, { $cents: 1 }],
   'harmless keys': ['+++++', 'patch', PATH, { 'a.b': 1, $schema: 1, price: { 1: {} } }],
   'an invalid Date': ['RRR..', 'patch', PATH, { price: { net: new Date(NaN) } }],
   'an event in the place of its value': ['RRR..', 'patch', PATH, { status: INPUT }],
@@ -177,7 +179,7 @@ async function disconnected(node: Server, options: ClientOptions) {
 }
 
 async function send(node: Server, route: string, body?: unknown, headers = {}) {
-  const [method, target] = route.split(' ')
+  const [, method, target] = /(\S+) (.*)/.exec(route)!
   const response = await fetch(`${node.url}/${target}`, {
     method,
     headers: { ...(body !== undefined && { 'content-type': 'application/json' }), ...headers },
@@ -200,15 +202,17 @@ function overRest(node: Server, [method, path, given, options]: Call): Promise<u
   if (method === 'list') return send(node, `GET ${path}?where=${conditionsIn(given)[0]}`)
   if (method === 'delete')
     return send(node, 'POST _skerry/batch', [{ op: method, path, ...(given as object) }])
+  if (method === 'add')
+    return send(node, `PATCH ${path}`, given, { 'content-type': 'application/add+json' })
   const query = new URLSearchParams(options as Record<string, string>).toString()
   return send(node, `${method === 'patch' ? 'PATCH' : 'POST'} ${path}?${query}`, given)
 }
 
 async function byCommand(node: Server, [method, path, given]: Call): Promise<void> {
   const rest =
-    method === 'patch'
-      ? [JSON.stringify(given)]
-      : conditionsIn(given).flatMap((each) => ['--where', each])
+    method === 'list' || method === 'delete'
+      ? conditionsIn(given).flatMap((each) => ['--where', each])
+      : [JSON.stringify(given)]
   const { code, stderr } = await run([method, path, ...rest, '--url', node.url])
   if (code !== 0) throw Object.assign(new Error(stderr), { code: /SKERRY_\w+/.exec(stderr)?.[0] })
 }
@@ -266,6 +270,41 @@ describe.each(INTERFACES)('%s', (way) => {
 test.for([true, false])('strict: %s fails with its upgrade step', async (strict) => {
   await expect(runningNode({ strict } as never)).rejects.toMatchObject(refusal('OPTION_REMOVED'))
   expect(() => connected('127.0.0.1:1', { strict } as never)).toThrow('leave it out')
+})
+
+test('no way to write creates an entry without an id, and a stored one can be changed', async () => {
+  const node = await filledNode()
+  const path = 'tasks/undefined'
+  const batch = [{ op: 'set', path, data: {} }]
+  const queued = `[{"kind":"set","stamp":${node.store.time()},"path":"${path}","data":{}}]`
+  await expect(node.state.text.set(path, '{}')).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  const sending = send(node, 'POST _skerry/batch', batch)
+  await expect(sending).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  const caller = new Caller(node, '')
+  expect(await caller.tell('set', path, '{}')).toContain('CALL_MISTAKEN')
+  expect(await caller.tell('deliver', '', queued)).toContain('CALL_MISTAKEN')
+  expect(await node.state.get(path)).toBeNull()
+  await node.store.write([{ path, decide: () => '{}' }])
+  await send(node, `POST ${path}`, { a: 1 })
+  expect((await node.state.patch(path, { b: 2 })).data).toEqual({ a: 1, b: 2 })
+})
+
+test('a patch replaces no array that is hidden from its caller, whatever keys it guesses', async () => {
+  const tokenFile = await tokenFileOf({ ada: [{ verbs: ['write'] }] })
+  const read = (_path: string, entry: object) => ({ ...entry, data: {} })
+  for (const options of [{ tokenFile }, { filters: { [GLOB]: { read } } }]) {
+    const node = await filledNode(options)
+    for (const patch of ['{"tags":{"urgent":true}}', '{"tags":{"bug":true,"ui":true}}'])
+      expect(await new Caller(node, 'ada').tell('patch', PATH, patch)).toContain('CALL_MISTAKEN')
+    expect(JSON.parse(node.store.readNow(PATH)!.data!)).toEqual(TASK)
+  }
+})
+
+test('an export refuses a parameter that would not narrow it', async () => {
+  const caller = new Caller(await filledNode(), '')
+  const target = `/_skerry/export?key=${GLOB}`
+  expect(await caller.ask('GET', `${target}&where=status:done`)).toContain("not support 'where'")
+  expect(await caller.ask('GET', `${target}&_=${MS}`)).toContain(PATH)
 })
 
 test('a field that an earlier mistake has left can be removed', async () => {
@@ -397,16 +436,9 @@ test('a delete after milliseconds is refused where an index finds its entries', 
   }
 })
 
-test('no check reveals what permissions or read filters hide', async () => {
-  const tokenFile = await tokenFileOf({ writer: [{ paths: [GLOB], verbs: ['write'] }] })
-  const node = await filledNode({ tokenFile })
-  const patch = { ...TICK, 'price.net': 1 }
-  expect(await new Caller(node, 'writer').tell('patch', PATH, JSON.stringify(patch))).toBe(
-    `1\n{"result":{"path":"${PATH}","index":"1"}}`,
-  )
+test('the check of a delete does not reveal a field that read filters hide', async () => {
   const filtered = await filledNode({ filters: { [GLOB]: { read: () => ({ data: {} }) } } })
   const client = connected(filtered.url)
-  await client.patch(PATH, patch)
   const deleting = client.delete(GLOB, { where: { status: { ne: 'open' } } })
   await expect(deleting).rejects.toMatchObject(refusal('CONDITION_FIELD_UNKNOWN'))
 })
@@ -439,7 +471,7 @@ test.each([
 test('an entry that is stored under an undefined id can be read, patched and deleted', async () => {
   const node = await runningNode()
   for (const api of [node.state, connected(node.url)]) {
-    await node.state.text.set('tasks/undefined', '{"a":1}')
+    await node.store.write([{ path: 'tasks/undefined', decide: () => '{"a":1}' }])
     await api.patch('tasks/undefined', { b: 2 })
     expect((await api.get('tasks/undefined'))?.data).toEqual({ a: 1, b: 2 })
     await api.delete('tasks/undefined')

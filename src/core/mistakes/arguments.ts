@@ -33,17 +33,17 @@ const OPTIONAL = /^(data|form|if(None)?Match|commit(TimeoutMs)?|idempotencyKey|f
  * Finds what is meant to narrow a delete by glob, and would never reach the node to be refused there.
  * @param given the options of the delete, or its write in a batch
  */
-function deleteMistake(pattern: string, given: object): string | undefined {
+export function deleteMistake(pattern: unknown, given: object): string | undefined {
   const [name] =
     Object.entries(given).find(([name, value]) =>
       value === undefined ? !OPTIONAL.test(name) : name === 'data',
     ) ?? []
-  return name && isGlob(pattern)
+  return name && typeof pattern === 'string' && isGlob(pattern)
     ? `a delete ignores '${name}', and would delete all; put an id in the path, or use 'where'`
     : undefined
 }
 
-/** Finds the mistake of a write, as it stands in a batch. */
+/** Finds the mistake of a client's write, as it stands in a batch. */
 export function writeMistake(write: { op: string; path: unknown }): string | undefined {
   const { op, path } = write
   if (typeof path !== 'string') return undefined

@@ -52,9 +52,10 @@ const CACHE_BUSTER =
 export function assertAllKnown(
   given: Iterable<[name: string, value: string]>,
   known: readonly string[],
+  request?: string,
 ): void {
   const unknown = findUnknown(given, known)
-  if (unknown !== undefined) throw unhonoured(unknown, known)
+  if (unknown !== undefined) throw unhonoured(unknown, known, request)
 }
 
 /** Finds the first parameter that is neither known nor a cache buster. */
@@ -67,8 +68,8 @@ export function findUnknown(
   return undefined
 }
 
-export function unhonoured(name: string, honoured: readonly string[]): Error {
+export function unhonoured(name: string, honoured: readonly string[], request = 'write'): Error {
   const taken = honoured.filter((each) => CONDITIONS.includes(each))
   const instead = taken.length > 0 ? `; it supports ${taken.join(', ')}` : ''
-  return skerryError('CONDITION_INVALID', `this write does not support '${name}'${instead}`)
+  return skerryError('CONDITION_INVALID', `this ${request} does not support '${name}'${instead}`)
 }

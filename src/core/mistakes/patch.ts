@@ -55,6 +55,11 @@ export function patchMistake(
   return findIn(patch, stored)
 }
 
+/** Finds an operator among the amounts of an addition. */
+export function additionMistake(amounts: unknown): string | undefined {
+  return patchMistake(amounts, undefined, 'merge')
+}
+
 /** True if an object has each element of an array as a key. `{ 0: 5 }` does not keep `[0, 0]`. */
 function keepsElements(changes: object, array: readonly unknown[]): boolean {
   const isKey = (element: unknown) =>
@@ -65,7 +70,7 @@ function keepsElements(changes: object, array: readonly unknown[]): boolean {
 
 function operatorMistake(name: string): string | undefined {
   return OPERATOR.test(name)
-    ? `a patch would store '${name}' as a field; pass the fields directly, remove one with null, and increment with add`
+    ? `the write would store '${name}' as a field; pass the fields directly, remove one with null, and increment with add`
     : undefined
 }
 

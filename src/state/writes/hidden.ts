@@ -1,8 +1,11 @@
 import { runThrough } from '../../core/backlog.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
+import { isEqual } from '../../core/isolated.ts'
 import { isSameJson, jsonKind, fieldsIn } from '../../core/json.ts'
+import { isRecord } from '../../core/value.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
+import { valueAt } from '../rules/violation.ts'
 import { readPointersIn } from './operations.ts'
 
 /**
@@ -25,6 +28,21 @@ export function assertReadsShown(
     const why = pair.isHidden ? 'nothing is at' : 'a read filter hides or changes a part of'
     throw skerryError('PATCH_INVALID', `operation ${at}: ${why} '${pointer}'`)
   }
+}
+
+/**
+ * Hides the elements of each array that the caller does not see as it is stored. Otherwise the refusal of a patch over
+ * that array would test guesses of its elements.
+ */
+export function maskHiddenArrays(stored: unknown, shown: unknown): unknown {
+  if (Array.isArray(stored)) return stored.length === 0 || isEqual(stored, shown) ? stored : [{}]
+  if (!isRecord(stored)) return stored
+  return Object.fromEntries(
+    Object.entries(stored).map(([name, value]) => [
+      name,
+      maskHiddenArrays(value, valueAt(shown, [name])),
+    ]),
+  )
 }
 
 /** A value as it is stored and as it is shown. Each is parsed and compared once, however many operations read it. */

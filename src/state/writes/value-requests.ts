@@ -1,5 +1,5 @@
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
-import { conditionMistake, writeMistake } from '../../core/mistakes/arguments.ts'
+import { conditionMistake, deleteMistake } from '../../core/mistakes/arguments.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
 import { ofItem } from './batch.ts'
@@ -34,8 +34,11 @@ export function formOf(form: PatchForm | undefined) {
 
 export function requestOf(write: ValueWrite, item: number): WriteRequest {
   try {
-    refuseMistake(conditionMistake(write) ?? writeMistake(write))
-    if (write.op === 'delete') return snapshotOf(write)
+    refuseMistake(conditionMistake(write))
+    if (write.op === 'delete') {
+      refuseMistake(deleteMistake(write.path, write))
+      return snapshotOf(write)
+    }
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }
     if (write.op !== 'patch') return { ...write, op: write.op, data }

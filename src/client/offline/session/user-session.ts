@@ -2,7 +2,7 @@ import { unmarked } from '../../../core/action.ts'
 import { EVERYTHING, matches } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
 import { serial } from '../../../core/serial.ts'
-import { patchMistake } from '../../../core/mistakes/patch.ts'
+import { additionMistake, patchMistake } from '../../../core/mistakes/patch.ts'
 import { timestampOf } from '../../entry.ts'
 import { ClientError, clientError, refuseMistake } from '../../error.ts'
 import type { Undone } from '../../status.ts'
@@ -344,6 +344,7 @@ export class UserSession {
   /** Refuses mistaken patches at their call. Where the device can't tell an entry's data, the node does later. */
   #checkPatches(drafts: readonly Draft[], table: EntryTable): void {
     for (const [at, draft] of drafts.entries()) {
+      if (draft.op === 'add') refuseMistake(additionMistake(draft.data))
       if (!isCheckedPatch(draft)) continue
       const data = this.#dataBefore(drafts, at, table)
       refuseMistake(patchMistake(draft.data, data && JSON.parse(data)))
