@@ -1,6 +1,8 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { FieldTree } from '../../core/merge/merge.ts'
+import { findStoredNulls } from '../../core/nulls.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import type { StateEntry } from '../../core/value.ts'
@@ -15,7 +17,7 @@ import { ReadFilter } from './read-filter.ts'
 import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, OPENS_READ, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import { describedSchema, Schema } from './schema.ts'
-import type { OutputOptions } from './output.ts'
+import { joinKey, type OutputOptions } from './output.ts'
 import { omitNodeFields, type ParentTask } from './task-entry.ts'
 import { NO_TASKS, type TaskRules } from './tasks.ts'
 
@@ -185,6 +187,18 @@ export class Rules {
     const text = this.filter(path, data, by, { before, recovery: true })
     this.assertSchema(path, data)
     return text
+  }
+
+  /** Returns the result of a merge patch with null in each removed field that the schema requires and lets be null. */
+  keepNulls(path: string, patch: string, patched: string): string {
+    const schema = this.#schemas.size > 0 && patch.includes('null') && this.#schemaOf(path)
+    if (!schema) return patched
+    const own = this.tasks.has(path) ? omitNodeFields(patched) : patched
+    const fields = findStoredNulls(JSON.parse(patch), own, schema.findIssues)
+    if (fields.length === 0) return patched
+    const tree = new FieldTree(patched)
+    for (const field of fields) tree.set(joinKey(field), 'null')
+    return tree.text
   }
 
   /** @throws SKERRY_SCHEMA_VIOLATED */

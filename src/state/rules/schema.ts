@@ -1,6 +1,8 @@
 import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { isEqual } from '../../core/isolated.ts'
+import { keysOf } from '../../core/issues.ts'
+import type { FindIssues } from '../../core/nulls.ts'
 import { isRecord } from '../../core/value.ts'
 import { allErrorsFinder, issueOf, issuesOf } from './ajv-issues.ts'
 import { hasAlternatives } from './ajv-unions.ts'
@@ -80,6 +82,12 @@ export class Schema {
     if (violation) throw schemaError(path, text, violation)
     return output
   }
+
+  /** Lists the fields in which a value violates the schema. */
+  readonly findIssues: FindIssues = (value) =>
+    this.#check(value)
+      .violation?.issues()
+      .map(({ path }) => keysOf(path)) ?? []
 
   /**
    * Checks the arguments of an action, and returns the value that its function gets. That is done before the commit, so
