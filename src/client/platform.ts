@@ -112,6 +112,8 @@ export interface Platform {
   /** Makes a signal that aborts after the delay, and keeps no process alive. */
   readonly timeout: (delayMs: number) => AbortSignal
   readonly randomHex: (digits: number) => string
+  /** Parses the data that watches get from the node. Default `JSON.parse`. */
+  readonly parseWatched?: (json: string) => unknown
   readonly fetch: (url: string, request: HttpRequest) => Promise<HttpResponse>
   /**
    * Runs an `import()` of code that is loaded on demand. A call after a failure tries again.

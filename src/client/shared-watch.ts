@@ -1,6 +1,6 @@
 import type { ClientError } from './error.ts'
 import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
-import type { Value } from '../core/value.ts'
+import type { ParseData, Value } from '../core/value.ts'
 import { notify } from './system.ts'
 import type { Watched } from '../core/watch.ts'
 
@@ -25,14 +25,16 @@ export class SharedWatch implements Watched<ClientError> {
   cancelRetry: (() => void) | undefined
   #isUnreachable = false
   #copy: Copy
+  readonly #parse: ParseData | undefined
   readonly #listeners = new Set<() => void>()
   readonly onReset: (listener: () => void) => () => void
 
-  constructor(id: number, pattern: string, onReset: SharedWatch['onReset']) {
+  constructor(id: number, pattern: string, onReset: SharedWatch['onReset'], parse?: ParseData) {
+    this.#parse = parse
     this.onReset = onReset
     this.id = id
     this.pattern = pattern
-    this.#copy = new Copy(pattern)
+    this.#copy = new Copy(pattern, undefined, parse)
   }
 
   /** The latest value of the watched path or glob that was received from the node, with its version. */
@@ -67,7 +69,7 @@ export class SharedWatch implements Watched<ClientError> {
 
   /** Forgets which version this client has, so that the node sends a full snapshot on the next subscription. */
   forget(): void {
-    this.#copy = new Copy(this.pattern)
+    this.#copy = new Copy(this.pattern, undefined, this.#parse)
   }
 
   /** Drops all data of the previous user. {@link SharedWatch.notify} must follow. */

@@ -1,7 +1,14 @@
 import { elementsIn, fieldsIn } from './json.ts'
 import { mapChanged } from './list-places.ts'
 import { isGlob } from './path.ts'
-import { isObject, readEntry, readValue, type StateEntry, type Value } from './value.ts'
+import {
+  isObject,
+  type ParseData,
+  readEntry,
+  readValue,
+  type StateEntry,
+  type Value,
+} from './value.ts'
 
 export interface Snapshot {
   readonly version: string
@@ -11,9 +18,11 @@ export interface Snapshot {
 /** A subscriber's copy of a path or glob, updated by snapshots and patches. Version and value change together. */
 export class Copy {
   readonly #pattern: string
+  readonly #parse: ParseData
   #snapshot: Snapshot | undefined
 
-  constructor(pattern: string, held?: Snapshot) {
+  constructor(pattern: string, held?: Snapshot, parse: ParseData = JSON.parse) {
+    this.#parse = parse
     this.#pattern = pattern
     this.#snapshot = held
   }
@@ -32,7 +41,10 @@ export class Copy {
     const version = text(fields.get('version'))
     const data = fields.get('data')!
     if (fields.get('snapshot') === 'true') {
-      this.#snapshot = { version, value: sharedValue(before, readValue(this.#pattern, data)) }
+      this.#snapshot = {
+        version,
+        value: sharedValue(before, readValue(this.#pattern, data, this.#parse)),
+      }
       return
     }
     const held = this.#snapshot
@@ -40,7 +52,8 @@ export class Copy {
       throw new Error('a frame is missing')
     }
     let value: unknown = held.value
-    for (const json of elementsIn(data)) value = patched(value, readOperation(this.#pattern, json))
+    for (const json of elementsIn(data))
+      value = patched(value, readOperation(this.#pattern, json, this.#parse))
     this.#snapshot = { version, value: value as Value }
   }
 }
@@ -65,7 +78,7 @@ export function namesIn(pointer: string): string[] {
 }
 
 /** Parses one JSON Patch operation. Entry timestamps in its value are read exactly, without rounding. */
-function readOperation(pattern: string, json: string): Operation {
+function readOperation(pattern: string, json: string, parse: ParseData): Operation {
   const fields = fieldsIn(json)
   const names = namesIn(text(fields.get('path')))
   const value = fields.get('value')
@@ -73,15 +86,17 @@ function readOperation(pattern: string, json: string): Operation {
     op: text(fields.get('op')),
     names,
     value:
-      value === undefined ? undefined : readAt(isGlob(pattern) ? names : ['', ...names], value),
+      value === undefined
+        ? undefined
+        : readAt(isGlob(pattern) ? names : ['', ...names], value, parse),
   }
 }
 
 /** Parses the value of a JSON Patch operation. Depending on the target, returns an entry, a timestamp or JSON. */
-function readAt([, field, inner]: readonly string[], json: string): unknown {
-  if (field === undefined) return readEntry(json)
+function readAt([, field, inner]: readonly string[], json: string, parse: ParseData): unknown {
+  if (field === undefined) return readEntry(json, parse)
   const isTime = inner === undefined && (field === 'created' || field === 'updated')
-  return isTime ? BigInt(json) : (JSON.parse(json) as unknown)
+  return isTime ? BigInt(json) : parse(json)
 }
 
 /**

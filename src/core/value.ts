@@ -39,8 +39,11 @@ const TO_JSON = {
   },
 }
 
+/** Parses the data of an entry, or a part of it. */
+export type ParseData = (json: string) => unknown
+
 /** Parses an entry from valid JSON; null for the placeholder of a missing entry. */
-export function readEntry(text: string): StateEntry | null {
+export function readEntry(text: string, parse: ParseData = JSON.parse): StateEntry | null {
   const fields = fieldsIn(text)
   const path = fields.get('path')
   if (path === undefined) return null
@@ -49,14 +52,14 @@ export function readEntry(text: string): StateEntry | null {
     index: JSON.parse(fields.get('index')!) as string,
     created: BigInt(fields.get('created')!),
     updated: BigInt(fields.get('updated')!),
-    data: JSON.parse(fields.get('data')!) as unknown,
+    data: parse(fields.get('data')!),
   }
 }
 
 /** Parses the value of a path or glob from valid JSON. */
-export function readValue(pattern: string, text: string): Value {
-  if (!isGlob(pattern)) return text === 'null' ? null : readEntry(text)
-  return elementsIn(text).map((element) => readEntry(element)!)
+export function readValue(pattern: string, text: string, parse?: ParseData): Value {
+  if (!isGlob(pattern)) return text === 'null' ? null : readEntry(text, parse)
+  return elementsIn(text).map((element) => readEntry(element, parse)!)
 }
 
 /**

@@ -15,6 +15,7 @@ import { conditionMistake, deleteMistake, watchMistake } from '../core/mistakes/
 import { FOLLOW_OPTIONS, unknownOptionMistake } from '../core/mistakes/options.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
 import { guardUnawaited } from '../core/mistakes/unawaited.ts'
+import { FROM_VALUES } from './writes/checks.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import type { TextChange } from './feed/feed.ts'
 import { valueOf } from './rules/filters.ts'
@@ -68,9 +69,9 @@ type ListenerFailed = (pattern: string, error: unknown) => void
  * JSON state by path, in plain values: the API of `skerry/client`, within the process of the node. Every write that
  * resolves is durable on this node.
  *
- * Values go through `JSON.stringify` and `JSON.parse`, so integers beyond 2^53 are rounded when they are read;
- * {@link ValueState.text} has the exact digits. Type parameters are not checked at run time; give the path a
- * `schema` for that.
+ * Values go through `JSON.stringify` and `JSON.parse`, so integers beyond 2^53 are rounded when they are read.
+ * A write that repeats a rounded number keeps the stored digits, and {@link ValueState.text} reads them. Type
+ * parameters are not checked at run time; give the path a `schema` for that.
  *
  * @example
  * interface User { name: string; born?: number }
@@ -154,7 +155,9 @@ export class ValueState {
     data: T,
     options: WriteOptions = {},
   ): Promise<WrittenValue<T>> {
-    return this.#written<T>(await this.text.set(path, jsonText(data), options))
+    refuseMistake(conditionMistake(options))
+    const marked = { ...options, [FROM_VALUES]: true }
+    return this.#written<T>(await this.text.set(path, jsonText(data), marked))
   }
 
   /**

@@ -371,7 +371,7 @@ test('a direct call has its full time after a time-out, and its success ends the
 test.for([
   ['1234567890123456789', 'CALL_MISTAKEN'],
   ['-9007199254740993', 'CALL_MISTAKEN'],
-  ['0.12345678901234567890', 'CALL_MISTAKEN'],
+  ['2.3333333333333333', 'ok'],
   ['1e400', 'CALL_MISTAKEN'],
   ['"1234567890123456789"', 'ok'],
   ['"\\" 1234567890123456789"', 'ok'],

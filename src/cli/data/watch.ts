@@ -33,12 +33,12 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   const remote = new Remote(flags)
   const { url, tls, token } = remote
   const options = optionsOf(path, flags)
-  const { connect } = await import('../../client.ts')
+  const { Client } = await import('../../client/client.ts')
+  const { system } = await import('../../client/system.ts')
   let blocked: (why: string) => void = () => undefined
-  const client = connect(url, {
-    WebSocket: await socketsOver(url, tls, (why) => blocked(why)),
-    ...(token !== undefined && { token }),
-  })
+  const WebSocket = await socketsOver(url, tls, (why) => blocked(why))
+  const platform = { ...system, parseWatched: parseKeepingDigits }
+  const client = new Client(url, { WebSocket, ...(token !== undefined && { token }) }, platform)
   const stopped = stopRequest()
   const asked = remote.text('GET', '/?api=rights')
   try {
@@ -130,13 +130,29 @@ function changePrinter(watched: string, line: typeof plainLine): (value: Seen) =
   }
 }
 
+/**
+ * Parses JSON, and keeps the text of each number that would be printed differently. It is kept in a symbol, since a
+ * watch copies and compares objects field by field.
+ */
+function parseKeepingDigits(json: string): unknown {
+  return JSON.parse(json, (_name, value: unknown, { source }) =>
+    typeof value === 'number' && source !== String(value) ? Symbol.for(source!) : value,
+  )
+}
+
+function printKeepingDigits(data: unknown): string {
+  return JSON.stringify(data, (_name, value: unknown) =>
+    typeof value === 'symbol' ? JSON.rawJSON(value.description!) : value,
+  )
+}
+
 function plainLine(path: string, entry: Entry | undefined): string {
-  return `${path}\t${entry === undefined ? '(nothing)' : JSON.stringify(entry.data)}`
+  return `${path}\t${entry === undefined ? '(nothing)' : printKeepingDigits(entry.data)}`
 }
 
 function jsonLine(path: string, entry: Entry | undefined): string {
   const named = `"path":${JSON.stringify(path)}`
   if (entry === undefined) return `{${named},"deleted":true}`
   const { created, updated, data } = entry
-  return `{${named},"created":${created},"updated":${updated},"data":${JSON.stringify(data)}}`
+  return `{${named},"created":${created},"updated":${updated},"data":${printKeepingDigits(data)}}`
 }

@@ -25,6 +25,16 @@ export function printLike(text: string, value: unknown): string {
   return after
 }
 
+/** False if parsing changes no digit of this JSON. */
+export function mayRound(json: string): boolean {
+  return MANY_DIGITS.test(json)
+}
+
+/** Returns the JSON `written` with the stored digits of each number that it repeats as JavaScript rounds it. */
+export function keepDigits(stored: string, written: string): string {
+  return mayRound(stored) ? ofJson(stored, written, 0) : written
+}
+
 /** The JSON of a part; undefined if JSON leaves the part out. */
 type Printed = string | undefined
 

@@ -1,17 +1,22 @@
 import type { Entry } from '../../core/entry.ts'
-import { stringEnd } from '../../core/json.ts'
+import { excerpt } from '../../core/errors/excerpt.ts'
+import { jsonKind, partsIn, stringEnd } from '../../core/json.ts'
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { isObject } from '../../core/value.ts'
 import { printLike } from '../rules/exact.ts'
+import { FROM_VALUES } from '../writes/checks.ts'
 import type { WriteRequest } from '../writes/writing.ts'
 
 /** Matches a part of each number that parsing may change. */
 const SUSPECT = /[\d.]{16}|\d[eE][+-]?\d{3}\s*(?:[,\]}]|$)/
 
+/** The depth to which an error names a field. Each level reads the text again. */
+const MAX_NAMED_DEPTH = 4
+
 const LONG_NUMBER = /\d[\d.]{15,}(?:e[+-]\d+)?/g
 
-/** The numbers that parsing has changed in the reads of one function, which must not be written back in that form. */
+/** The long integers that parsing has changed in the reads of one function, which must not be written back in that form. */
 export class RoundedNumbers {
   /** The numbers as they are printed after parsing, without their signs. */
   readonly #printed = new Set<string>()
@@ -35,20 +40,47 @@ export class RoundedNumbers {
    * @throws SKERRY_CALL_MISTAKEN
    */
   restore(request: WriteRequest, data: unknown): WriteRequest {
-    if (this.#printed.size === 0) return request
     const source = isObject(data) ? this.#entries.get(data) : undefined
     if (source) this.#copied.add(source.path)
-    const exact = source ? { ...request, data: printLike(source.data!, data) } : request
+    const exact = source
+      ? { ...request, data: printLike(source.data!, data), [FROM_VALUES]: false }
+      : request
+    if (this.#printed.size === 0) return exact
     const json = exact.op === 'delete' ? exactJson(exact.where ?? null) : exact.data
     // Among consecutive ids, the exact number of one entry is the rounded number of another.
     const own = new Set(source && listUses(source.path, source.data!))
     const path = exact.op === 'delete' && this.#copied.has(exact.path) ? '' : exact.path
-    if (listUses(path, json).some((number) => this.#printed.has(number) && !own.has(number)))
-      refuseMistake(
-        'a write has a number that lost digits when the function read it; write the data of the entry as it was read, or store such numbers as strings',
-      )
+    const hasRounded = (numbers: string[]) =>
+      numbers.some((number) => this.#printed.has(number) && !own.has(number))
+    if (!hasRounded(listUses(path, json))) return exact
+    const place = hasRounded(listUses(path, ''))
+      ? 'the path'
+      : nameField(json, (part) => hasRounded(listUses('', part)))
+    refuseMistake(
+      `${place} of the write to '${exact.path}' has a number that lost digits when the function read it; write the data of the entry as it was read, or store such numbers as strings`,
+    )
     return exact
   }
+}
+
+/** Refuses the arguments of a call if its function would get a long integer rounded. */
+export function assertNotRounded(args: string): void {
+  const hasRounded = (json: string) => findRounded(json).length > 0
+  if (!hasRounded(args)) return
+  const place = nameField(args, hasRounded)
+  refuseMistake(`${place} of the call has a number whose digits would be lost; send it as a string`)
+}
+
+/** Names the innermost field of a JSON text that passes a test, for an error. */
+function nameField(json: string, test: (part: string) => boolean, outer: string[] = []): string {
+  const kind = jsonKind(json)
+  const hasParts = (kind === 'object' || kind === 'array') && outer.length < MAX_NAMED_DEPTH
+  let index = 0
+  for (const [name, part] of hasParts ? partsIn(json) : []) {
+    if (test(part)) return nameField(part, test, [...outer, kind === 'array' ? `${index}` : name])
+    index++
+  }
+  return outer.length > 0 ? `the field '${excerpt(outer.join('.'))}'` : 'the data'
 }
 
 /** Lists the numbers of a write, and the long ones that are a part of its path or of a string. */
@@ -57,16 +89,16 @@ function listUses(path: string, json: string): string[] {
 }
 
 /** Lists the numbers of a JSON text that parsing changes, without their signs. */
-export function findRounded(json: string): string[] {
+function findRounded(json: string): string[] {
   return SUSPECT.test(json) ? listNumbers(json).filter(isRounded) : []
 }
 
+/** A smaller number loses only the far end of its fraction, as in any calculation. The sums of counters do that. */
 function isRounded(text: string): boolean {
   const value = Number(text)
-  const digits = significantDigits(text)
-  if (digits === significantDigits(`${value}`)) return false
-  // Many languages print each fraction with 17 digits, and so mean 0.1 by 0.10000000000000001.
-  return Number.isInteger(value) || digits !== significantDigits(value.toPrecision(17))
+  return (
+    value > Number.MAX_SAFE_INTEGER && significantDigits(text) !== significantDigits(`${value}`)
+  )
 }
 
 function significantDigits(number: string): string {

@@ -12,6 +12,9 @@ import type { ParentTask } from '../rules/task-entry.ts'
  */
 export const CHECKS_PATCH = Symbol('checksPatch')
 
+/** Set if the data was printed from JavaScript's values, in which a read may have rounded long numbers. */
+export const FROM_VALUES = Symbol('fromValues')
+
 /** Set for a write from the outbox of a device, which may be of an earlier release. */
 export const FROM_OUTBOX = Symbol('fromOutbox')
 
@@ -45,6 +48,7 @@ export interface Recovery {
 
 export interface Checked {
   readonly [RECOVERED]?: Recovery | undefined
+  readonly [FROM_VALUES]?: boolean
   readonly [FROM_OUTBOX]?: boolean
   readonly [MADE_AT]?: bigint
   readonly [FROM_HISTORY]?: boolean

@@ -3,7 +3,7 @@ import { conditionMistake, deleteMistake } from '../../core/mistakes/arguments.t
 import { refuseMistake } from '../../core/mistakes/refuse.ts'
 import { jsonOf, snapshotOf } from '../../core/value.ts'
 import { ofItem } from './batch.ts'
-import { CHECKS_PATCH } from './checks.ts'
+import { CHECKS_PATCH, FROM_VALUES } from './checks.ts'
 import type { Condition } from './version.ts'
 import type { Matching, PatchForm, WriteRequest } from './writing.ts'
 
@@ -29,7 +29,7 @@ export function jsonText(value: unknown): string {
 
 /** Chooses the format of a patch. It is checked for mistakes unless the caller has named one. */
 export function formOf(form: PatchForm | undefined) {
-  return { form: form ?? 'merge-patch', [CHECKS_PATCH]: !form }
+  return { form: form ?? 'merge-patch', [CHECKS_PATCH]: !form, [FROM_VALUES]: true }
 }
 
 export function requestOf(write: ValueWrite, item: number): WriteRequest {
@@ -41,7 +41,7 @@ export function requestOf(write: ValueWrite, item: number): WriteRequest {
     }
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }
-    if (write.op !== 'patch') return { ...write, op: write.op, data }
+    if (write.op !== 'patch') return { ...write, op: write.op, data, [FROM_VALUES]: true }
     return { ...write, data, ...formOf(write.form) }
   } catch (error) {
     throw ofItem(item, error)

@@ -31,6 +31,17 @@ test('watch of a path that holds nothing says so; with --json times are exact', 
   await watch.prints(`{"path":"settings","created":${created},"updated":0,"data":"dark"}\n`)
 })
 
+test('watch prints the digits that the node has', async () => {
+  const { url, state } = await runningNode()
+  const first = '{"id":9007199254740993,"hours":2.3333333333333333}'
+  await state.text.set('orders/1', first)
+  const watch = new SkerryCommand(['watch', 'orders/*', '--url', url])
+  await watch.prints(`orders/1\t${first}\n`)
+  const next = first.replace('993', '995')
+  await state.text.set('orders/1', next)
+  await watch.prints(`orders/1\t${next}\n`)
+})
+
 test('watch of an invalid path ends with exit 1 and the code', async () => {
   const { url } = await runningNode()
   const { code, stderr } = await run(['watch', 'a//b', '--url', url])
