@@ -3,7 +3,7 @@ import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isEqual } from '../../core/isolated.ts'
 import { isSameJson, jsonKind, fieldsIn } from '../../core/json.ts'
-import { isRecord } from '../../core/value.ts'
+import { isObject, isRecord } from '../../core/value.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
 import { valueAt } from '../rules/violation.ts'
 import { readPointersIn } from './operations.ts'
@@ -42,6 +42,34 @@ export function maskHiddenArrays(stored: unknown, shown: unknown): unknown {
       name,
       maskHiddenArrays(value, valueAt(shown, [name])),
     ]),
+  )
+}
+
+/** True if read filters hide or change a part of the stored data. Fields that they add don't count. */
+export function hasHiddenParts(stored: string, shown: string): boolean {
+  return stored !== shown && hides(JSON.parse(stored), JSON.parse(shown))
+}
+
+function hides(stored: unknown, shown: unknown): boolean {
+  if (!isObject(stored) || !isObject(shown)) return stored !== shown
+  return Object.keys(stored).some((name) => hides(stored[name], valueAt(shown, [name])))
+}
+
+/**
+ * True if a moved entry would show more than its caller has sent of a value that the move has carried along.
+ * @param kept the data `sent` with those values
+ * @param shown undefined if a filter hides the whole entry, which it may show after the next write
+ */
+export function revealsCarried(sent: string, kept: string, shown: string | undefined): boolean {
+  if (isSameJson(sent, kept)) return false
+  return shown === undefined || reveals(JSON.parse(sent), JSON.parse(kept), JSON.parse(shown))
+}
+
+function reveals(sent: unknown, kept: unknown, shown: unknown): boolean {
+  if (shown === undefined || isEqual(kept, sent) || isEqual(shown, sent)) return false
+  if (!isRecord(kept) || !isRecord(shown)) return true
+  return Object.keys(kept).some((name) =>
+    reveals(valueAt(sent, [name]), kept[name], valueAt(shown, [name])),
   )
 }
 

@@ -26,7 +26,7 @@ import { IdempotencyKeys } from './idempotency.ts'
 import { deliveryTime, keepsTimestamp } from './late-delivery.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
-import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
+import type { Delivered, Delivery, Preceding, Write, Writer, Written } from '../entry-store.ts'
 import { evictionOf } from '../eviction.ts'
 import { type StoredVersion, JOINED, visible } from '../stored-version.ts'
 import { nameInKey, overruledKey } from '../layout.ts'
@@ -64,6 +64,7 @@ export class Group extends Staging {
   readonly #context: GroupContext
   #idempotencyKeys: IdempotencyKeys | undefined
   readonly #durable = new Map<string, StoredVersion | undefined>()
+  readonly #preceding: Preceding = { read: (path) => visible(this.held(path)) }
   /** The highest timestamp that the hybrid logical clock had reached when this commit began. */
   readonly mark: bigint
   readonly slice: GroupContext['slice']
@@ -163,6 +164,7 @@ export class Group extends Staging {
         written.push(left(undefined))
         continue
       }
+      write.observe?.(this.#preceding)
       if (isRange(write)) this.#deleteExpansion(write)
       // An eviction may be skipped under load, since the next sweep repeats it.
       if (isRange(write) || (write.inferred && this.#isOverloaded)) {
@@ -376,6 +378,7 @@ export class Group extends Staging {
   /** Applies a write timestamped by a client. It takes effect only if it is newer than the path's stored version. */
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
     this.#assertRoom()
+    delivery.observe?.(this.#preceding)
     this.by = delivery.by
     const { clock, corrections } = this.#context
     const { path } = delivery

@@ -1,0 +1,171 @@
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { lastSegment } from '../../core/path.ts'
+import { MAX_BATCH_WRITES } from '../../core/protocol/requests.ts'
+import type { TimeSlice } from '../../core/time-slice.ts'
+import { isRecord } from '../../core/value.ts'
+import type { EntryStore, Preceding, Write } from '../../store/entry-store.ts'
+import { mayRound } from '../rules/exact.ts'
+import { printSorted } from '../rules/print-sorted.ts'
+import { hasHiddenParts } from './hidden.ts'
+
+// A batch that deletes an entry and creates one with its fields moves that entry. The caller has copied only what it
+// could read, so the rest has to come from the deleted entry.
+
+/** The most entries of a batch's globs that are compared. With so many that resemble new ones, a move is ambiguous. */
+const MAX_LISTED_SOURCES = 2 * MAX_BATCH_WRITES
+
+/** A `set` or a push. */
+export interface Creation {
+  readonly path: string
+  readonly data: string
+}
+
+/** The entry that a move deletes, and its data as the caller reads it. */
+export interface Source {
+  readonly stored: Entry
+  readonly shown: string
+}
+
+/** A source and a creation that may be its move. */
+interface Candidate {
+  readonly source: Source
+  readonly creation: Creation
+  /** The index of the match in {@link MATCHES}. */
+  readonly rank: number
+}
+
+/** The ways in which a creation can resemble a source, the most certain first. */
+const MATCHES = ['id and values', 'id', 'values', 'values and more fields'] as const
+
+/** Finds the moves of one batch. */
+export class Moves {
+  readonly #creations: readonly Creation[]
+  readonly #show: (entry: Entry) => string | undefined
+  readonly #deleted = new Set<string>()
+  #listed = 0
+  #index: CreationIndex | undefined
+  #commit: Preceding | undefined
+  #paired = new Map<Creation, Source>()
+  #ambiguous = new Map<Creation, Source>()
+
+  /** @param show returns the data of an entry as the caller reads it; undefined if it is hidden */
+  constructor(creations: readonly Creation[], show: (entry: Entry) => string | undefined) {
+    this.#creations = creations
+    this.#show = show
+  }
+
+  noteDelete(path: string): void {
+    this.#deleted.add(path)
+  }
+
+  /** Notes the deletes of a glob. They may be too many to read in the commit, so only those that resemble a move count. */
+  async noteListed(deletes: readonly Write[], store: EntryStore, slice: TimeSlice): Promise<void> {
+    for (const { path } of deletes) {
+      if (this.#listed >= MAX_LISTED_SOURCES) return
+      if (slice.isOver) await slice.next()
+      const source = this.#toSource(store.readNow(path as string))
+      if (!source || this.#findCandidates(source).length === 0) continue
+      this.#listed++
+      this.noteDelete(path as string)
+    }
+  }
+
+  /** Pairs the entries as they are before the first write of the batch. A repeated commit does that again. */
+  readonly observe = (commit: Preceding): void => {
+    if (commit === this.#commit) return
+    this.#commit = commit
+    this.#paired = new Map()
+    this.#ambiguous = new Map()
+    const sources = [...this.#deleted].flatMap((path) => this.#toSource(commit.read(path)) ?? [])
+    if (!sources.some(({ stored, shown }) => shown !== stored.data || mayRound(shown))) return
+    const isNew = ({ path }: Creation) =>
+      path.endsWith('*') || this.#deleted.has(path) || commit.read(path) === undefined
+    const created = new Set(this.#creations.filter(isNew))
+    let open = sources
+      .flatMap((source) => this.#findCandidates(source))
+      .filter(({ creation }) => created.has(creation))
+    for (const rank of MATCHES.keys()) open = this.#pairUnique(open, rank)
+    const hiding = new Set(
+      sources.filter(({ stored, shown }) => hasHiddenParts(stored.data!, shown)),
+    )
+    for (const { source, creation } of open)
+      if (hiding.has(source)) this.#ambiguous.set(creation, source)
+  }
+
+  /**
+   * Returns the entry that a creation moves, if any.
+   * @throws SKERRY_FILTER_REFUSED if it may be the move of an entry with hidden fields, but need not be
+   */
+  findSource(creation: Creation): Source | undefined {
+    const doubted = this.#ambiguous.get(creation)
+    if (doubted === undefined) return this.#paired.get(creation)
+    const why =
+      "it hides fields, and can't tell which new entry gets them; keep the id, or move entries one by one"
+    throw skerryError('FILTER_REFUSED', 'read', doubted.stored.path, why)
+  }
+
+  /** Pairs each source and creation that have only each other up to a rank. Returns the candidates that are left. */
+  #pairUnique(candidates: readonly Candidate[], rank: number): Candidate[] {
+    const good = candidates.filter((candidate) => candidate.rank <= rank)
+    const counts = new Map<Source | Creation, number>()
+    for (const { source, creation } of good)
+      for (const side of [source, creation]) counts.set(side, (counts.get(side) ?? 0) + 1)
+    for (const { source, creation } of good)
+      if (counts.get(source) === 1 && counts.get(creation) === 1) this.#paired.set(creation, source)
+    const moved = new Set(this.#paired.values())
+    return candidates.filter(
+      ({ source, creation }) => !moved.has(source) && !this.#paired.has(creation),
+    )
+  }
+
+  #toSource(stored: Entry | undefined): Source | undefined {
+    const shown = stored && this.#show(stored)
+    return shown === undefined ? undefined : { stored: stored!, shown }
+  }
+
+  #findCandidates(source: Source): Candidate[] {
+    return (this.#index ??= new CreationIndex(this.#creations)).findCandidates(source)
+  }
+}
+
+/** Finds the creations that resemble an entry, without comparing it to all of them. */
+class CreationIndex {
+  readonly #fields = new Map<Creation, ReadonlyMap<string, string>>()
+  readonly #byId: ReadonlyMap<string, readonly Creation[]>
+  readonly #byField = new Map<string, Creation[]>()
+
+  constructor(creations: readonly Creation[]) {
+    this.#byId = Map.groupBy(creations, ({ path }) => lastSegment(path))
+    for (const creation of creations) {
+      const fields = printFields(creation.data)
+      this.#fields.set(creation, fields)
+      for (const field of fields.values())
+        if (!this.#byField.get(field)?.push(creation)) this.#byField.set(field, [creation])
+    }
+  }
+
+  findCandidates(source: Source): Candidate[] {
+    const shown = [...printFields(source.shown)]
+    const namesakes = new Set(this.#byId.get(lastSegment(source.stored.path)))
+    const [rarest = []] = shown
+      .map(([, field]) => this.#byField.get(field) ?? [])
+      .sort((a, b) => a.length - b.length)
+    return [...new Set([...namesakes, ...rarest])].flatMap((creation) => {
+      const fields = this.#fields.get(creation)!
+      const hasValues = shown.every(([name, field]) => fields.get(name) === field)
+      const hasId = namesakes.has(creation) && shown.every(([name]) => fields.has(name))
+      if (!hasValues && !hasId) return []
+      const byValues = fields.size === shown.length ? 'values' : 'values and more fields'
+      const match = hasId ? (hasValues ? 'id and values' : 'id') : byValues
+      return { source, creation, rank: MATCHES.indexOf(match) }
+    })
+  }
+}
+
+/** Prints each field with its name, whatever the order within it. Other data than an object counts as one field. */
+function printFields(json: string): Map<string, string> {
+  const data: unknown = JSON.parse(json)
+  const fields = isRecord(data) ? Object.entries(data) : [['', data] as const]
+  return new Map(fields.map((field) => [field[0], printSorted(field)]))
+}

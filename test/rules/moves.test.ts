@@ -1,0 +1,121 @@
+import { describe, expect, test } from 'vitest'
+import type { Filter } from '../../src/index.ts'
+import { runningNode } from '../server/running.ts'
+import { Caller, tokenFileOf } from './caller.ts'
+import { openWay, VALUE_WAYS, type Write } from './values.ts'
+
+// A batch that moves an entry carries its hidden fields along, but never to a path that shows them.
+
+const read: Filter['read'] = (_path, entry) => ({ data: { ...entry.data, cost: undefined } })
+const filters: Record<string, Filter> = {
+  'tasks/*': { read },
+  'archive/*': { read },
+  'drafts/*': { read: (_path, entry) => ('isDraft' in entry.data ? undefined : entry) },
+  'doubled/*': { read: (_path, entry) => ({ data: { ...entry.data, twice: true } }) },
+}
+
+const LOGO = { title: 'Logo' }
+const set = (path: string, data: object = LOGO): Write => ({ op: 'set', path, data })
+const push = (data: object = LOGO): Write => ({ op: 'push', path: 'archive/*', data })
+const remove = (path: string): Write => ({ op: 'delete', path })
+
+async function open(way: (typeof VALUE_WAYS)[number], titles = ['Logo']) {
+  const { node, write } = await openWay(way, { filters })
+  for (const [at, title] of titles.entries())
+    await node.state.set(`tasks/${at + 1}`, { title, cost: at + 1 })
+  /** Lists the stored data of a glob, by cost. */
+  async function list(glob: string) {
+    const all: { cost?: number }[] = []
+    await node.store.visit(glob, ({ data }) => void all.push(JSON.parse(data!) as object))
+    return all.sort((a, b) => (a.cost ?? 0) - (b.cost ?? 0))
+  }
+  return { node, write, list }
+}
+
+describe.each(VALUE_WAYS)('a move by the %s', (way) => {
+  test('keeps hidden fields, in either order, also under a new id', async () => {
+    const { write, list } = await open(way, ['Logo', 'Flyer', 'Site'])
+    await write(set('archive/1', { title: 'Old logo', done: true }), remove('tasks/1'))
+    await write(remove('tasks/2'), set('archive/new', { title: 'Flyer' }))
+    await write(push({ title: 'Site', done: true }), remove('tasks/3'))
+    expect(await list('archive/*')).toEqual([
+      { title: 'Old logo', done: true, cost: 1 },
+      { title: 'Flyer', cost: 2 },
+      { title: 'Site', done: true, cost: 3 },
+    ])
+  })
+
+  test('is refused if the new path would show them, or the pairs are unclear', async () => {
+    const { write, list } = await open(way, ['Logo', 'Logo'])
+    for (const target of [set('public/1'), set('drafts/1', { ...LOGO, isDraft: true })])
+      await expect(write(target, remove('tasks/1'))).rejects.toThrow('the new path would show')
+    const moving = write(push(), remove('tasks/1'), remove('tasks/2'))
+    await expect(moving).rejects.toThrow("can't tell which")
+    expect(await list('tasks/*')).toHaveLength(2)
+    expect(await list('public/*')).toEqual([])
+  })
+})
+
+test.each(['state', 'client', 'offline client'] as const)(
+  'a move by the %s keeps the digits of a long id, and may delete by glob',
+  async (way) => {
+    const { node, write, list } = await open(way, ['Logo', 'Logo'])
+    const order = '{"id":1234567890123456789}'
+    await node.state.text.set('orders/1', order)
+    await write(remove('orders/1'), set('done/1', JSON.parse(order) as object))
+    expect(node.store.readNow('done/1')!.data).toBe(order)
+    await write(remove('tasks/*'), set('archive/2'), set('archive/1'))
+    expect(await list('tasks/*')).toEqual([])
+    expect(node.store.readNow('archive/2')!.data).toBe('{"title":"Logo","cost":2}')
+  },
+)
+
+test('entries of a glob that is deleted as a range keep their hidden fields', async () => {
+  const { node, write } = await open('state', [])
+  for (let batch = 0; batch < 3; batch++) {
+    const ids = Array.from({ length: 1000 }, (_, at) => batch * 1000 + at)
+    await write(...ids.map((id) => set(`tasks/${id}`, { title: `No. ${id}`, cost: id })))
+  }
+  await write(remove('tasks/*'), set('archive/last', { title: 'No. 2999' }))
+  expect(node.store.readNow('archive/last')!.data).toBe('{"title":"No. 2999","cost":2999}')
+})
+
+test('a move sees the earlier writes of its commit', async () => {
+  const { node, write, list } = await open('state')
+  await Promise.all([
+    node.state.patch('tasks/1', { cost: 7 }),
+    write(set('archive/1'), remove('tasks/1')),
+  ])
+  expect(await list('archive/*')).toEqual([{ ...LOGO, cost: 7 }])
+})
+
+test('a batch that loses nothing is no move to refuse', async () => {
+  const { node, write, list } = await open('state', ['Logo', 'Flyer', 'Site'])
+  await node.state.set('doubled/1', LOGO)
+  await write(remove('tasks/1'), set('public/1', { deleted: 'Logo' }))
+  await write(remove('tasks/2'), set('public/2', { title: 'Flyer', cost: 5 }))
+  await write(
+    remove('tasks/3'),
+    set('archive/3', { title: 'Site' }),
+    set('log/a', { title: 'Site' }),
+  )
+  await write(remove('doubled/1'), set('copies/1', { ...LOGO, twice: true }))
+  expect(await list('public/*')).toEqual([{ deleted: 'Logo' }, { title: 'Flyer', cost: 5 }])
+  expect(await list('log/*')).toEqual([{ title: 'Site' }])
+  expect(await list('copies/*')).toEqual([{ ...LOGO, twice: true }])
+})
+
+test('a batch over REST moves hidden fields only for a caller who may read the entry', async () => {
+  const tokenFile = await tokenFileOf({
+    ada: [{ verbs: ['read', 'write', 'delete'] }],
+    bob: [{ verbs: ['write', 'delete'] }],
+  })
+  const node = await runningNode({ filters, tokenFile })
+  for (const name of ['ada', 'bob']) {
+    await node.state.set(`tasks/${name}`, { ...LOGO, cost: 9 })
+    const batch = JSON.stringify([set(`archive/${name}`), remove(`tasks/${name}`)])
+    await new Caller(node, name).ask('POST', '/_skerry/batch', batch)
+  }
+  expect(node.store.readNow('archive/ada')!.data).toBe('{"title":"Logo","cost":9}')
+  expect(node.store.readNow('archive/bob')!.data).toBe('{"title":"Logo"}')
+})
