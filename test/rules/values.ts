@@ -37,7 +37,7 @@ const OPENERS = {
   client: ({ url }: Server) => performBy(connected(url)),
   'batch of a client': ({ url }: Server): Perform => {
     const client = connected(url)
-    return (writes) => client.batch(writes as [])
+    return (writes) => client.batch(writes)
   },
   async 'offline client'({ url }: Server) {
     const client = connected(url, { offline: true })

@@ -19,6 +19,15 @@ interface WatchFlags extends ListFlags {
 /** Errors that a retry can't fix. */
 const FATAL_CODES: ReadonlySet<string> = new Set(['SKERRY_UNAUTHENTICATED', 'SKERRY_NODE_FOREIGN'])
 
+/** The access to JSON's source text from ES2026, which the types of the project's target lack. */
+const sourceJson = JSON as unknown as {
+  parse(
+    text: string,
+    revive: (name: string, value: unknown, context: { source?: string }) => unknown,
+  ): unknown
+  rawJSON(text: string): unknown
+}
+
 type Seen = readonly Entry[] | Entry | null
 
 export function addWatch(program: Command): void {
@@ -135,14 +144,14 @@ function changePrinter(watched: string, line: typeof plainLine): (value: Seen) =
  * watch copies and compares objects field by field.
  */
 function parseKeepingDigits(json: string): unknown {
-  return JSON.parse(json, (_name, value: unknown, { source }) =>
+  return sourceJson.parse(json, (_name, value, { source }) =>
     typeof value === 'number' && source !== String(value) ? Symbol.for(source!) : value,
   )
 }
 
 function printKeepingDigits(data: unknown): string {
   return JSON.stringify(data, (_name, value: unknown) =>
-    typeof value === 'symbol' ? JSON.rawJSON(value.description!) : value,
+    typeof value === 'symbol' ? sourceJson.rawJSON(value.description!) : value,
   )
 }
 

@@ -47,7 +47,7 @@ const claimAt = (node: Shop) => JSON.parse(node.data()!) as Claim
 function makeWrite({ kind, names }: Step, value: number, stamp: bigint): Made {
   const fields = Object.fromEntries(names.map((name) => [name, value]))
   const data = kind === 'add' ? { sold: value } : kind === 'set' ? { ...FIRST, ...fields } : fields
-  return { kind: kind as Made['kind'], path: PATH, data: JSON.stringify(data), stamp }
+  return { kind, path: PATH, data: JSON.stringify(data), stamp }
 }
 
 /** The fields that the filter leaves alone, if all writes had been made in one place in the order of their times. */
@@ -57,8 +57,8 @@ function replay(writes: readonly Made[]) {
     const fields = JSON.parse(data) as Claim
     claim = kind === 'add' ? { ...claim, sold: claim.sold + fields.sold } : { ...claim, ...fields }
   }
-  const { status: _, ...untouched } = claim
-  return untouched
+  const { days, rate, note, sold } = claim
+  return { days, rate, note, sold }
 }
 
 /** Delivers a write, and checks what it has left at that node. */
