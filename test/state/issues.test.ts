@@ -265,7 +265,9 @@ describe('hidden fields', () => {
 
   test('nor does that of an undo', async () => {
     const { values, validate } = await withStored(stored, { read })
-    validate.mockImplementationOnce((value) => ({ value }) as never)
+    const accept = (value: unknown) => ({ value }) as never
+    // A patch with null asks the schema first whether it requires the field.
+    validate.mockImplementationOnce(accept).mockImplementationOnce(accept)
     const { version } = await values.patch('a', { pin: null })
     const { issues, message } = await errorOf(values.undo('a', version))
     expect(issues).toEqual([])
