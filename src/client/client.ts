@@ -669,7 +669,8 @@ export class Client {
   #openWatch(pattern: string): SharedWatch {
     this.#assertOpen()
     assertText(pattern)
-    const shared = new SharedWatch(++this.#lastId, pattern, this.#onReset)
+    const { parseWatched } = this.#platform
+    const shared = new SharedWatch(++this.#lastId, pattern, this.#onReset, parseWatched)
     this.#watches.set(pattern, shared)
     this.#watchesById.set(shared.id, shared)
     shared.failure = this.#tokenFailure
