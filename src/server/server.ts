@@ -7,7 +7,7 @@ import {
 import { maxHeaderSize, type Server as HttpServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Registry } from '@prometheus-io/client'
-import { type Env, NS_PER_MS } from '../core/env.ts'
+import { type Env, wallMs } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import { refuseMistake } from '../core/mistakes/refuse.ts'
 import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
@@ -423,7 +423,7 @@ export class Server {
   }
 
   #createLinks({ accessControl, headers }: NodeContext, clock: SteadyClock, log: LinkLog): Links {
-    const startedMs = Number(this.#env.now() / NS_PER_MS)
+    const startedMs = wallMs(this.#env)
     const about = () => ({
       version: VERSION,
       startedMs,

@@ -49,10 +49,8 @@ export class Parts {
   /** Returns the part for a place as JSON, unaffected by changes at other places. Without a place, it has no users. */
   textOf(place: string | undefined): string {
     const known = new Map<string, boolean>()
-    const isReached = (pattern: string): boolean => {
-      if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
-      return known.get(pattern)!
-    }
+    const isReached = (pattern: string): boolean =>
+      known.getOrInsertComputed(pattern, () => place !== undefined && reaches(pattern, place))
     const within = (records: readonly Placed[] = []): Placed[] =>
       records
         .filter(({ at }) => at?.some(isReached))
@@ -65,7 +63,6 @@ export class Parts {
   }
 
   digestOf(place: string | undefined): string {
-    if (!this.#digests.has(place)) this.#digests.set(place, this.#hash(this.textOf(place)))
-    return this.#digests.get(place)!
+    return this.#digests.getOrInsertComputed(place, () => this.#hash(this.textOf(place)))
   }
 }

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { foldedName } from '../../core/author.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import {
@@ -218,7 +218,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const own = this.#tokens?.principalOf(token)
     const principal = own ?? this.#more?.listed(token)
     const { expiresMs = Infinity } = principal ?? {}
-    if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS))
+    if (principal !== undefined && expiresMs > wallMs(this.env))
       return own ?? this.#admit(principal)
     // A device must learn that its account is gone, so these tokens never fall back to the anonymous permissions.
     const account = this.#accounts?.principalOf(token)

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { type Env, wallMs } from '../../core/env.ts'
 import type { Open, Principal } from '../access/access.ts'
 
 /**
@@ -68,7 +68,7 @@ export class Sessions {
     this.#answers = answers
     const look = (): void => {
       this.#cancel = this.#env.setTimer(LOOK_MS, look)
-      const endMs = Number(this.#env.now() / NS_PER_MS) - this.#graceMs
+      const endMs = wallMs(this.#env) - this.#graceMs
       for (const { principal, end } of [...this.#open, ...answers()]) {
         if ((principal.expiresMs ?? Infinity) <= endMs) end(EXPIRED, 'token-expired')
         else if (principal.isWithdrawn?.()) end(WITHDRAWN, 'permissions-changed')
@@ -95,7 +95,7 @@ export class Sessions {
   #endAt(timeMs: number, end: Open['end']): () => void {
     let cancel = (): void => undefined
     const wait = (): void => {
-      const leftMs = timeMs - Number(this.#env.now() / NS_PER_MS)
+      const leftMs = timeMs - wallMs(this.#env)
       if (leftMs <= 0) return end(EXPIRED, 'token-expired')
       cancel = this.#env.setTimer(leftMs, wait)
     }

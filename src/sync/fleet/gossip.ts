@@ -1,4 +1,4 @@
-import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, NS_PER_MS, wallMs } from '../../core/env.ts'
 import { type Diagnosis, summarized } from '../../core/fleet/findings.ts'
 import {
   allLinkedSinceMs,
@@ -217,7 +217,7 @@ export class Gossip {
     const state = locked ? 'failed' : cause
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
-    const refusingSinceMs = Number(this.#context.env.now() / NS_PER_MS)
+    const refusingSinceMs = wallMs(this.#context.env)
     const disk = { ...report.disk, state, locked: locked || undefined, refusingSinceMs }
     this.keep(encode({ ...report, madeMs: report.madeMs + 1, disk }))
   }
@@ -234,7 +234,7 @@ export class Gossip {
 
   #makeOwnReport(facts: OwnFacts): NodeReport {
     const { env, store } = this.#context
-    const madeMs = Number(env.now() / NS_PER_MS)
+    const madeMs = wallMs(env)
     return { id: store.nodeId, madeMs, ...facts, peers: this.#peers() }
   }
 
@@ -321,9 +321,7 @@ export class Gossip {
   }
 
   #sentMsOf(link: Link): Map<string, number> {
-    const sentMs = this.#sentMs.get(link) ?? new Map<string, number>()
-    this.#sentMs.set(link, sentMs)
-    return sentMs
+    return this.#sentMs.getOrInsert(link, new Map())
   }
 }
 

@@ -34,7 +34,7 @@ export class LinkQuality {
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)
-    else if (!this.#lateSinceMs.has(nodeId)) this.#lateSinceMs.set(nodeId, this.#env.monotonicMs())
+    else this.#lateSinceMs.getOrInsertComputed(nodeId, () => this.#env.monotonicMs())
   }
 
   noteEnd(nodeId: string, error: SkerryError): void {

@@ -349,7 +349,7 @@ export class Follower {
   }
 
   #requestPull(followed: Followed): void {
-    if (!this.#duePulls.has(followed)) this.#duePulls.set(followed, [])
+    this.#duePulls.getOrInsert(followed, [])
   }
 
   #wake(): void {

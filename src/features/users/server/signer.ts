@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, SignJWT } from 'jose'
-import { NS_PER_MS } from '../../../core/env.ts'
+import { wallMs } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { type SessionClaims, sessionTimes } from '../../../core/session.ts'
 import type { Principal } from '../../../server/access/access.ts'
@@ -63,7 +63,7 @@ export class Signer {
   /** @param signedInMs when the password was checked; default now */
   async sign(
     { id, name, password }: LocalUser,
-    nowMs = this.#nowMs(),
+    nowMs = wallMs(this.#context.env),
     signedInMs = nowMs,
   ): Promise<IssuedToken> {
     const { options, store } = this.#context
@@ -90,7 +90,7 @@ export class Signer {
     if (!claimsOf(token))
       throw skerryError('REQUEST_INVALID', 'only the token of a sign-in can be renewed')
     // Read the clock once, or a jump between check and signature would renew an expired token.
-    const nowMs = this.#nowMs()
+    const nowMs = wallMs(this.#context.env)
     const { person, signedInMs } = await this.#verify(token, nowMs)
     return this.sign(person, nowMs, signedInMs)
   }
@@ -139,10 +139,6 @@ export class Signer {
     }
   }
 
-  #nowMs(): number {
-    return Number(this.#context.env.now() / NS_PER_MS)
-  }
-
   #endOf(signedInMs: number): number {
     const { sessionMs, sessionMaxMs = Math.max(sessionMs, DEFAULT_MAX_MS) } = this.#context.options
     return signedInMs + sessionMaxMs
@@ -181,7 +177,7 @@ export class Signer {
     const expiresMs = Math.min(statedMs, this.#endOf(signedInMs))
     if (expiresMs <= nowMs) throw expired()
     // A token from a clock that was a year fast would last for that year, once the clock is corrected.
-    const isFromFuture = () => issuedMs - this.#nowMs() > CLOCK_SKEW_MS
+    const isFromFuture = () => issuedMs - wallMs(this.#context.env) > CLOCK_SKEW_MS
     if (isFromFuture())
       throw skerryError(
         'UNAUTHENTICATED',
