@@ -131,14 +131,14 @@ test('a request during a long compressed snapshot leaves the socket open to furt
   const node = await runningNode({ compress: 'always' })
   await fill(node, 'prices', 1000)
   const ping = (id: number) => (socket: WebSocket) => socket.send(`{"id":${id},"op":"ping"}`)
-  const { socket, messages } = await duringSnapshot(node, '_skerry/live', ping(2))
+  const { socket, messages } = await duringSnapshot(node, '_skerry/live?protocol=2', ping(2))
   socket.send('{"id":1,"op":"watch","path":"prices/*"}')
   await becomes(() => messages.some((text) => text.startsWith('1\n{"snapshot":true')))
   ping(3)(socket)
   await becomes(() => messages.slice(-2), ['2\n{"result":null}', '3\n{"result":null}'])
 })
 
-test.each(['prices/*', '_skerry/live'])(
+test.each(['prices/*', '_skerry/live?protocol=2'])(
   'a subscriber at %s that falls behind during a long compressed snapshot gets the next one',
   async (path) => {
     const node = await runningNode({ compress: 'always' })
@@ -146,7 +146,7 @@ test.each(['prices/*', '_skerry/live'])(
     const { socket, messages } = await duringSnapshot(node, path, () =>
       node.state.delete('prices/*'),
     )
-    if (path === '_skerry/live') socket.send('{"id":1,"op":"watch","path":"prices/*"}')
+    if (path === '_skerry/live?protocol=2') socket.send('{"id":1,"op":"watch","path":"prices/*"}')
     await becomes(() => messages.at(-1)?.slice(-10), '"data":[]}')
   },
 )
@@ -158,7 +158,7 @@ test('in Chromium: compressed messages arrive whole', { timeout: 120_000 }, asyn
   await fill(node, 'prices', 300)
   const page = await (await Browser.open()).visit(`${node.url}/healthz`)
   const seen = await page.evaluate(`new Promise((resolve, reject) => {
-    const socket = new WebSocket('ws://' + location.host + '/_skerry/live')
+    const socket = new WebSocket('ws://' + location.host + '/_skerry/live?protocol=2')
     socket.onopen = () => socket.send('{"id":7,"op":"watch","path":"prices/*"}')
     socket.onclose = ({ code }) => reject(new Error('closed with ' + code))
     socket.onmessage = ({ data }) => {

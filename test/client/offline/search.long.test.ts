@@ -55,7 +55,7 @@ test('a search right after a reload ranks all kept entries', async () => {
   await expect.poll(() => names(watch.value)).toBe('12 120 124')
 })
 
-test("a search's result never passes for the whole glob, and is not saved as a complete list", async () => {
+test("a search's result never passes for the whole glob, also after a reload and in a tab of 0.9.0", async () => {
   const node = await runningNode()
   for (const name of ['tea', 'coffee', 'cocoa']) await node.state.set(`a/${name}`, { name })
   const { visit, start, directory } = tablet()
@@ -70,7 +70,8 @@ test("a search's result never passes for the whole glob, and is not saved as a c
 
   const restarted = await start()
   const again = await restarted.list('a/*', { search })
-  expect([names(again), again.complete]).toEqual(['tea', false])
+  expect([names(again), again.complete]).toEqual(['tea', true])
+  expect((await restarted.list('a/*')).complete).toBe(false)
   await restarted.close()
   const old = (await releasedClient('c1dcbf44')).connect(NOWHERE, {
     offline: 'app',
