@@ -70,7 +70,7 @@ export const GUARDS = {
     ],
   },
   deliveries: {
-    files: ['src/state/writes/delivery.ts'],
+    files: ['src/state/writes/delivery.ts', 'src/core/merge/late-write.ts'],
     tests: ['test/state/{delivery,grouped-delivery,late-writes}.test.ts'],
   },
   imports: {
@@ -118,8 +118,11 @@ export const GUARDS = {
     ],
   },
   filters: {
-    files: ['src/state/rules/{answers,output}.ts', 'src/state/writes/hidden-values.ts'],
-    tests: ['test/state/{filter-answers,schema-output,hidden-values}.test.ts'],
+    files: ['src/state/rules/{answers,output}.ts', 'src/state/writes/{hidden-values,moves}.ts'],
+    tests: [
+      'test/state/{filter-answers,schema-output,hidden-values}.test.ts',
+      'test/rules/moves.test.ts',
+    ],
   },
   authentication: {
     files: [

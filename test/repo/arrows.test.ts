@@ -56,6 +56,8 @@ for (const name of FEATURES)
 const exceptions: Record<string, readonly string[]> = {
   // The list of all parts of a node.
   'src/assembly/plugins.ts': PARTS,
+  // It gives its client a platform that keeps all digits, which the package does not export.
+  'src/cli/data/watch.ts': ['client'],
 }
 
 /** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `src/features/app/plugin.ts` → `app`. */

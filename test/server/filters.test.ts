@@ -37,7 +37,7 @@ test('O6: a delete filter on one path applies to a delete of the glob, and the o
 
   const all = await books({ 'books/*': { delete: no }, 'books/z': { open: true } })
   expect(await failure(await all.send('DELETE', 'books/a'))).toEqual(REFUSED)
-  expect((await all.send('DELETE', 'books/z')).status).toBe(204)
+  expect(await failure(await all.send('DELETE', 'books/z'))).toEqual(REFUSED)
   expect(await failure(await all.send('DELETE', '*/*'))).toEqual(REFUSED)
   expect(await failure(await all.send('DELETE', 'books/a*'))).toEqual(REFUSED)
 })
@@ -151,7 +151,7 @@ test('the most specific schema applies to every kind of write', async () => {
   expect((await send('POST', 'users/root', '7')).status).toBe(200)
 })
 
-test('for each kind of filter the most specific match wins: a path, then the glob that names a segment first', async () => {
+test('all matching filters run, narrowest first: a path, then the glob that names a segment first', async () => {
   const asked: string[] = []
   const named = (name: string) => ({ write: () => void asked.push(name) })
   const { send } = await books({
@@ -161,9 +161,10 @@ test('for each kind of filter the most specific match wins: a path, then the glo
     'a/*': { ...named('first'), delete: no },
     'a/1': named('path'),
   })
-  for (const path of ['a/1', 'a/2', 'b/1', 'b/2', 'b']) await send('POST', path, '1')
-  expect(asked).toEqual(['path', 'first', 'second', 'both', 'everything'])
-  // Each kind for itself: the filter of the path says nothing about deleting.
+  await send('POST', 'a/1', '1')
+  expect(asked.splice(0)).toEqual(['path', 'first', 'second', 'both', 'everything'])
+  await send('POST', 'b/2', '1')
+  expect(asked).toEqual(['both', 'everything'])
   expect(await failure(await send('DELETE', 'a/1'))).toEqual(REFUSED)
 })
 

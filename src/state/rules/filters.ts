@@ -35,7 +35,7 @@ export interface WriteFilterContext<T = unknown> extends WriteContext {
  * @example
  * const filters = {
  *   'users/*': {
- *     schema: { type: 'object', required: ['name'] },
+ *     schema: { type: 'object', properties: { name: { type: 'string' } }, required: ['name'] },
  *     read: (path, entry) => ({ ...entry, data: { ...entry.data, password: undefined } }),
  *   },
  *   'log/*': { write: (path, line) => ({ line, level: 'info' }) },

@@ -25,7 +25,7 @@ test('a delivered write goes through write filters and schemas, under its own ti
   const { server, client } = await delivering({
     'log/*': { write: (_path, line: unknown) => ({ line }), afterWrite: (path) => told.push(path) },
     'log/closed': { write: no },
-    'users/*': { schema: { type: 'object', required: ['name'] } },
+    'users/*': { schema: { required: ['name'], properties: { name: { type: 'string' } } } },
   })
   expect((await client.set('log/a', 'x')).outcome).toBe('written')
   expect(await server.state.text.get('log/a')).toMatchObject({

@@ -212,3 +212,22 @@ test('a node of 0.9.0 and a Go node get the merged data, and lose no addition', 
   const roots = await Promise.all(all.map(async ({ store }) => (await store.digest('**')).root()))
   expect(new Set(roots).size).toBe(1)
 })
+
+test('a node of 0.9.0 takes what a filter has made of a late write, and patches on top of it', async () => {
+  const write: Filter['write'] = (_path, { price, left }: typeof LAMP) => ({
+    price,
+    left,
+    worth: price * left,
+  })
+  const filters = { [PATH]: { write } }
+  const office = await runningNode({ filters })
+  const old = await released({ leader: office.url, filters })
+  const { created } = await office.state.set(PATH, LAMP)
+  await office.state.patch(PATH, { price: 30 })
+  const late = { kind: 'patch', path: PATH, data: '{"left":2}', stamp: created + 1n } as const
+  await office.state.text.deliver('c'.repeat(32), [late])
+  await inStep([office, old], { price: 30, left: 2, worth: 60 })
+  expect(await old.state.text.deliver('c'.repeat(32), [late])).toEqual(['known'])
+  await old.state.patch(PATH, { price: 40 })
+  await inStep([office, old], { price: 40, left: 2, worth: 80 })
+})
