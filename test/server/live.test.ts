@@ -54,6 +54,7 @@ test('a client is greeted with all that it needs, and gets the time on request',
     presence: true,
     stops: true,
     groups: true,
+    nullIsMissing: true,
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
   const time = Number(node.store.time())

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skerryError } from '../../core/errors.ts'
+import { placeholderMistake } from '../../core/mistakes/placeholder.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 import type { Permission } from '../../server/tokens/permissions.ts'
@@ -104,7 +105,12 @@ async function enroll(id: string, given: EnrollFlags): Promise<void> {
 function withPlaceholdersFilled(flags: EnrollFlags, id: string): EnrollFlags {
   const filled = { ...flags }
   for (const name of ['pullKey', 'pushKey', 'key', 'evict'] as const)
-    filled[name] &&= filled[name].map((pattern) => pattern.replace(PLACEHOLDER, () => id))
+    filled[name] &&= filled[name].map((template) => {
+      const pattern = template.replace(PLACEHOLDER, () => id)
+      if (placeholderMistake(pattern) === undefined) return pattern
+      const why = "write {node} for the node's id, or * for any segment"
+      throw skerryError('OPTION_INVALID', name, template, why)
+    })
   return filled
 }
 
