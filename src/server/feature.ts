@@ -14,6 +14,7 @@ import type { Store } from '../store/store.ts'
 import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
 import type { Sync } from '../sync/sync.ts'
+import type { FirstSync } from '../sync/first-sync.ts'
 import type { Principal, TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Devices } from './devices/devices.ts'
@@ -184,6 +185,7 @@ export interface NodeContext {
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
   readonly metrics: Registry
+  readonly firstSync: FirstSync
   /** Set if the node has a continuous backup. It must observe each database that a backup has. */
   readonly changes?: Changes | undefined
   /** False for `skerry serve`, where no program adds routes of its own. */

@@ -113,6 +113,7 @@ export class Server {
   readonly #accessControl: AccessControl
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
+  readonly #firstSync: NodeContext['firstSync']
   readonly #devices: Devices
   readonly #live: LiveSockets
   readonly #socketMemory: SocketMemory
@@ -129,8 +130,9 @@ export class Server {
 
   /** Use {@link createServer}. */
   constructor(context: NodeContext, clock: SteadyClock, features: readonly BuiltInFeature[]) {
-    const { store, options, env } = context
+    const { store, options, env, firstSync } = context
     this.store = store
+    this.#firstSync = firstSync
     this.metrics = context.metrics
     this.#options = options
     this.#env = env
@@ -145,6 +147,7 @@ export class Server {
       committer: { reserve: (asked) => this.#links.reserve(asked) },
       indexes: features.find((feature) => feature.indexes)?.indexes,
       onDeviceConflict: this.#deviceConflictListener(),
+      isUnsynced: (path) => firstSync.awaits(path),
     })
     this.#text = this.state.text
     logDisk(this.#logger, store)
@@ -153,6 +156,7 @@ export class Server {
 
     const log = new LinkLog(this.#logger)
     this.#links = this.#createLinks(context, clock, log)
+    this.#links.extend((sync) => firstSync.createExtension(sync))
     this.#lag = this.#createLagWatch(log)
     this.#devices = this.#createDevices()
     this.#socketMemory = new SocketMemory(this.#accessControl.capacity.maxSocketBytes)
@@ -310,6 +314,7 @@ export class Server {
     if (this.#closed) return void this.app.server.close()
     this.#phase = 'ready'
     this.#links.start()
+    this.#firstSync.start()
     const { port: bound } = this.app.server.address() as AddressInfo
     this.#accessControl.names.listening(bound)
     this.#lag.start()
@@ -378,6 +383,7 @@ export class Server {
     this.#phase = 'stopping'
     this.#endDrain()
     this.#lag.stop()
+    this.#firstSync.stop()
     this.#space.stop()
     this.#devices.recovery.stop()
     const budget = new TimeBudget(this.#env, STOP_MS)

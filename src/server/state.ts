@@ -26,7 +26,7 @@ export function stateOn(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  parts: Pick<StateOptions, 'committer' | 'indexes' | 'onDeviceConflict'>,
+  parts: Pick<StateOptions, 'committer' | 'indexes' | 'onDeviceConflict' | 'isUnsynced'>,
 ): ValueState {
   const { bodyLimitBytes, filters, logger = silent } = options
   warnOfPitfalls(options)

@@ -46,6 +46,8 @@ export interface StateOptions {
   readonly static?: boolean
   /** Paths and globs that are replicated from a leader, and can't be written on this node. Default none. */
   readonly readOnly?: readonly string[]
+  /** True while a new follower can't tell whether an entry is missing at the path. Default: it always can. */
+  readonly isUnsynced?: ((path: string) => boolean) | undefined
   /** The age in milliseconds after which replication evicts entries from this node, by glob. Default none. */
   readonly evictAfterMs?: ReadonlyMap<string, number>
   /** Throws for a path or glob at which sets, pushes and patches are refused, except those from a device's outbox. */

@@ -60,6 +60,8 @@ const BACKED_UP = {
   reached: 'reached/',
   /** Set once the first sync is complete. */
   synced: 'synced',
+  /** The leaders with which the first sync is still to come, once it has ended with one. */
+  awaitedLeaders: 'awaited leaders',
   /** The leader's configured and announced addresses. */
   leader: 'leader',
   /** The new address that this node has announced. */

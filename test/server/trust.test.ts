@@ -53,7 +53,7 @@ test('a server without the secret, or with another one, gets no link', async () 
     await expect
       .poll(() => diagnoseSync(stranger.status().sync).findings)
       .toMatchObject([{ kind: 'no-rights' }])
-    expect(await text(stranger, 'private')).toBeUndefined()
+    expect(await stranger.store.read('private')).toBeUndefined()
   }
 })
 

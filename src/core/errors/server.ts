@@ -158,8 +158,10 @@ export const serverErrors = {
   },
   NOT_SYNCED: {
     status: 503,
-    message: () =>
-      "the node has not caught up with its leader yet; 'skerry status' shows the progress",
+    message: (path?: string) =>
+      path === undefined
+        ? "the node has not caught up with its leader yet; 'skerry status' shows the progress"
+        : `the node can't tell whether '${excerpt(path)}' exists, since it has never synced with its leader; try again once it has. Code that seeds initial data must skip a node with a leader`,
   },
   NOT_READY: {
     status: 503,

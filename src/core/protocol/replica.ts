@@ -23,6 +23,14 @@ export function compareRequest(target: string, questions: readonly Question[]): 
 /** A write that another node has acknowledged, with its data as JSON text. */
 export type AcknowledgedWrite = readonly [kind: string, stamp: string, data: string, ...unknown[]]
 
+/** The `version` of a `get` by which a device checks its copy. A node answers that before its first sync too. */
+export const CHECK_VERSION = 'any'
+
+/** Makes the `get` for an app's own read. The answer is that of {@link checkRequest}, but a new follower may refuse. */
+export function deviceGetRequest(path: string): string {
+  return `"op":"get","path":${JSON.stringify(path)},"version":"read"`
+}
+
 /**
  * Makes a `get` that also asks why an entry is missing, and which of the writes `own` it lacks. Nodes of earlier
  * releases answer it as any `get`. A node writes nothing of `own`, and ignores it unless the client may write the path.
@@ -34,7 +42,7 @@ export function checkRequest(path: string, own: readonly AcknowledgedWrite[] = [
       `{"kind":"${kind}","stamp":${timestamp},"path":${quoted},"data":${data}}`,
   )
   const writes = own.length === 0 ? '' : `,"data":[${texts.join()}]`
-  return `"op":"get","path":${quoted},"version":"any"${writes}`
+  return `"op":"get","path":${quoted},"version":"${CHECK_VERSION}"${writes}`
 }
 
 /** A node's answer to {@link checkRequest}. */

@@ -6,6 +6,7 @@ import type { StateOptions } from '../options.ts'
 import type { AnyAction } from '../rules/actions.ts'
 import type { FunctionRun } from '../transactions/function-run.ts'
 import { BatchError } from '../writes/batch.ts'
+import { HAS_CALL_ID } from '../writes/checks.ts'
 import type { EffectWriter } from '../writes/guard.ts'
 import { jsonText } from '../writes/value-requests.ts'
 import { isUnconditional } from '../writes/version.ts'
@@ -14,6 +15,9 @@ import { MAX_RESULT_CHARACTERS } from './results.ts'
 
 /** An error of an action's function or writes. The caller must not learn more than that there was one. */
 export class ActionFailure extends Error {}
+
+/** The errors of a function that are no failure of its action. After the second, a queued call stays pending. */
+const PASSED_ON: readonly string[] = ['SKERRY_ACTION_REFUSED', 'SKERRY_NOT_SYNCED']
 
 /** The errors by which a rule of the app rejects an effect. */
 const REJECTIONS = ['SKERRY_FILTER_REFUSED', 'SKERRY_SCHEMA_VIOLATED', 'SKERRY_VALUE_TAKEN']
@@ -76,7 +80,7 @@ export async function effectsOf(
     const effects = guardCreations(requests, call.id).map((request) => ({ ...request, by: writer }))
     return { effects, returned: printResult(result) }
   } catch (error) {
-    if (error instanceof SkerryError && error.code === 'SKERRY_ACTION_REFUSED') throw error
+    if (error instanceof SkerryError && PASSED_ON.includes(error.code)) throw error
     throw new ActionFailure('', { cause: error })
   }
 }
@@ -88,7 +92,8 @@ function guardCreations(requests: readonly WriteRequest[], id: string): WriteReq
     const isFirst = !seen.has(request.path)
     seen.add(request.path)
     const isCreation = request.op === 'set' && isFirst && request.path.includes(id)
-    return isCreation && isUnconditional(request) ? { ...request, ifNoneMatch: '*' } : request
+    if (!isCreation || !isUnconditional(request)) return request
+    return { ...request, ifNoneMatch: '*', [HAS_CALL_ID]: true }
   })
 }
 
@@ -105,6 +110,7 @@ export function ofEffect(error: unknown): unknown {
     error instanceof BatchError ||
     (error instanceof SkerryError && error.status < 500 && !isOfCall(error))
   if (!isOfEffect) return error
+  if (error.code === 'SKERRY_NOT_SYNCED') return error.cause
   if (!REJECTIONS.includes(error.code)) return new ActionFailure('', { cause: error })
   const { message } = error instanceof BatchError ? (error.cause as Error) : error
   return skerryErrorFrom(error, 'ACTION_REFUSED', message)

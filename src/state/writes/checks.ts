@@ -27,6 +27,9 @@ export const RECOVERED = Symbol('recovered')
 /** Set for a restore or an undo. Its caller has not sent the data, and may not see all of it. */
 export const FROM_HISTORY = Symbol('fromHistory')
 
+/** Set for the effect of a call whose path has the call's id. Only a repeat of that call can have created the entry. */
+export const HAS_CALL_ID = Symbol('hasCallId')
+
 /** Set for a write that may store the call of an action: one that runs it, or recovers it. */
 export const STORES_CALL = Symbol('storesCall')
 
@@ -52,6 +55,7 @@ export interface Checked {
   readonly [FROM_OUTBOX]?: boolean
   readonly [MADE_AT]?: bigint
   readonly [FROM_HISTORY]?: boolean
+  readonly [HAS_CALL_ID]?: boolean
   readonly [STORES_CALL]?: boolean
   readonly [NOT_BEFORE]?: number
   readonly [PARENT_TASK]?: ParentTask

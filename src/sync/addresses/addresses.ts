@@ -1,15 +1,22 @@
 import { pack } from '../../core/codec.ts'
+import type { Env } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../leader/leadership.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Dialer } from '../link/dialer.ts'
 import type { Field } from '../protocol/fields.ts'
-import { DurableMap } from '../protocol/records.ts'
+import { DurableMap, readDecodedMetadata } from '../protocol/records.ts'
 
 /** Encodes the id of the node that answered at an address. A stored record without an id reads as ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
+}
+
+/** Reads the id of the node that last answered at an address, from a store whose links need not run. */
+export function readNodeAt(store: Store, env: Env, url: string): Promise<string | undefined> {
+  return readDecodedMetadata(store, RECORD.reached + env.hash(url), FOUND_NODE)
 }
 
 /** The addresses that a node dials, and the nodes found at them. */

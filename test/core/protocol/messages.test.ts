@@ -107,7 +107,7 @@ test('the messages of client and node are as recorded', async () => {
   await node.state.delete('notes/2')
   await record('keep', '"op":"keep"', '"snapshot":false')
   await online.get('missing/1')
-  await record("get: a device's check of a missing entry", '"missing/1"')
+  await record("get: a device's read of a missing entry", '"missing/1"')
   const offline = await device.start()
   await offline.patch('notes/1', { text: 'four' })
   await offline.batch([

@@ -86,7 +86,7 @@ test('beforeRead: a read does not wait, and makes the node poll for changes', as
   const leader = await runningNode(QUIET)
   const node = await runningNode({ ...QUIET, leader: leader.url, autoSyncOnStart: false })
   await leader.state.text.set('users/1', '1')
-  expect((await fetch(`${node.url}/users/1`)).status).toBe(404)
+  expect((await fetch(`${node.url}/users/1`)).status).toBe(503)
   await shows(node, { 'users/1': '1' })
   // The same for whoever reads a store by other means.
   const own = await memoryStore()

@@ -1,6 +1,6 @@
 import { isGlob } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
-import { checkRequest } from '../../../core/protocol/replica.ts'
+import { deviceGetRequest } from '../../../core/protocol/replica.ts'
 import { readRequest } from '../../../core/protocol/requests.ts'
 import type { Found } from '../../../core/query/options.ts'
 import type { Entry } from '../../entry.ts'
@@ -252,7 +252,7 @@ export class Device implements Users {
   /** Reads from the node, stores the result in the connected user's replica, and answers from that replica. */
   async fetch(target: string): Promise<Found<Entry>> {
     const askedAtMs = this.#host.platform.nowMs()
-    const request = isGlob(target) ? readRequest('list', target) : checkRequest(target)
+    const request = isGlob(target) ? readRequest('list', target) : deviceGetRequest(target)
     const json = await this.#host.read(request)
     if (this.#sync === undefined) throw clientError('CONNECTION_LOST')
     const { replica } = await this.#sync.ready()

@@ -77,7 +77,7 @@ export async function referenceAt(
       ? referencesIn(JSON.parse(data!)).find(({ $file }) => isAsked($file))
       : undefined
   const anyOf = viewer && allowedScopes(viewer, path)
-  let found = within((await state.read(path, anyOf))?.data)
+  let found = within((await state.peek(path, anyOf))?.data)
   if (anyOf) return found
   let before: number | undefined = Number.MAX_SAFE_INTEGER
   while (found === undefined && file !== undefined && before !== undefined) {
@@ -97,7 +97,7 @@ export async function isShown(
   if (!state.isOpen(path, 'read')) return false
   const { rules, store } = state.parts
   try {
-    if (scopes) return filesIn((await state.read(path, queriesOf(scopes)))?.data).includes(file)
+    if (scopes) return filesIn((await state.peek(path, queriesOf(scopes)))?.data).includes(file)
     await rules.beforeRead(path)
     if (rules.reader(path) === undefined || (await referenceAt(state, path, file))) return true
     // A reference that is back in the entry is hidden now.

@@ -43,6 +43,8 @@ export interface FollowerOptions {
   /** True to pull from the leader at startup, without waiting for a change notification or the first poll. */
   readonly syncAtStart: boolean
   readonly changed: () => void
+  /** Called with the leader's URL once all its patterns have been pulled, also in an earlier run. May repeat. */
+  readonly pulledAll?: (url: string) => void
 }
 
 export interface FollowedKey {
@@ -157,6 +159,14 @@ export class Follower {
       await puller.open()
     }
     this.#isOpen = true
+    this.#reportPulls()
+  }
+
+  #reportPulls(): void {
+    const received = this.#allKeys.filter(({ key }) => key.direction !== 'push' && !key.hasOwnStore)
+    const isPulled = ({ puller, isUnshared }: Followed) =>
+      isUnshared || puller.lastEntry !== undefined
+    if (received.length > 0 && received.every(isPulled)) this.#options.pulledAll?.(this.url)
   }
 
   activate(): void {
@@ -474,6 +484,7 @@ export class Follower {
       }
       followed.isUnshared = true
     }
+    this.#reportPulls()
     if (followed.isUnshared !== isUnshared) this.#options.changed()
     for (const { resolve } of waiters ?? []) resolve()
   }

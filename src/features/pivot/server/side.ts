@@ -134,6 +134,7 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
     syncAtStart: resolved.autoSyncOnStart,
     keepRemovedMs: resolved.tombstoneTtlMs,
     changed: () => board?.changed(),
+    pulledAll: (url) => context.firstSync.end(url),
     merge: context.options.merge,
     warn: (error) => context.options.logger?.warn({ err: error }, 'pivot'),
   })

@@ -151,7 +151,7 @@ export class Offer {
     const isSealed = this.#isSealed
     if (!isSealed && (!isPermitted || !state.isOpen(path, 'read')))
       return this.#answerUnreadable(copy)
-    const isShown = isSealed || (await state.read(path, allowedScopes(user, path))) !== undefined
+    const isShown = isSealed || (await state.peek(path, allowedScopes(user, path))) !== undefined
     const isFiltered = !isSealed && state.parts.rules.reader(path) !== undefined
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
     if (mayBeHidden && data === null) return 'release'

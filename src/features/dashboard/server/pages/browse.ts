@@ -113,7 +113,7 @@ async function lineOf(
   matcher: Matcher,
 ): Promise<Line> {
   try {
-    const entry = await state.get(path)
+    const entry = await state.peek(path)
     if (!entry) return {}
     const counts = countsIn(entry, inspector).filter(needsAttention).slice(0, MAX_MARKED_COUNTS)
     const preview = previewOf(entry, matcher)

@@ -71,7 +71,7 @@ export async function copiesPage(
   const path = query.get('path') ?? ''
   assertMay(principal, 'monitor', EVERYTHING)
   assertMay(principal, 'read', path)
-  const isHidden = (await state.get(path)) === undefined && inspector.isFiltered(path)
+  const isHidden = (await state.peek(path)) === undefined && inspector.isFiltered(path)
   const change = isHidden ? undefined : await store.placed(path)
   if (change === undefined) return { copies: [] }
   const positions = source.positions().filter(({ key }) => matches(key, path))

@@ -27,7 +27,7 @@ export async function fieldsPage(
   assertPattern(path)
   const mayWrite = principal.may('write', path)
   if (!mayWrite) assertMay(principal, 'read', path)
-  const entry = !isGlob(path) && principal.may('read', path) ? await state.get(path) : undefined
+  const entry = !isGlob(path) && principal.may('read', path) ? await state.peek(path) : undefined
   return {
     counts: entry ? countsIn(entry, inspector) : [],
     schema: mayWrite ? inspector.schemaOf(path) : undefined,

@@ -42,7 +42,7 @@ export async function overviewPage(
 async function shownVersion({ state, inspector }: PagesSource, entry: Entry) {
   try {
     return (
-      (await state.get(entry.path)) ?? (isTombstone(entry) ? inspector.shown(entry) : undefined)
+      (await state.peek(entry.path)) ?? (isTombstone(entry) ? inspector.shown(entry) : undefined)
     )
   } catch (error) {
     // A filter has refused the read.

@@ -83,7 +83,7 @@ async function shownConflict(
   const winner = inspector.shown(entryOf(path, logged.winner))
   const loser = inspector.shown(entryOf(path, logged.loser))
   if (winner === undefined || loser === undefined) return undefined
-  const current = await state.get(path)
+  const current = await state.peek(path)
   if (current === undefined && inspector.isFiltered(path)) return undefined
   const present = current === undefined ? null : current.data!
   const isSmall = (present?.length ?? 0) <= MAX_VALUE_CHARACTERS

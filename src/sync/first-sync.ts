@@ -1,0 +1,122 @@
+import { pack } from '../core/codec.ts'
+import type { CancelTimer, Env } from '../core/env.ts'
+import { matches } from '../core/path.ts'
+import { readMetadata } from '../store/reading.ts'
+import { RECORD } from '../store/records.ts'
+import type { Store } from '../store/store.ts'
+import { readNodeAt } from './addresses/addresses.ts'
+import type { SyncExtension } from './link/extension.ts'
+import { KnownPeers, receivedKeys } from './peers/known.ts'
+import { texts } from './protocol/fields.ts'
+import { readDecodedMetadata } from './protocol/records.ts'
+import type { Sync } from './sync.ts'
+
+/** How often a server of a shared store checks whether the server that runs the links has synced. */
+const POLL_MS = 1000
+
+/** A leader of this node, or of some of its shared patterns. */
+export interface Upstream {
+  /** The leader's base URL. */
+  readonly url: string
+  /** The addresses that links dial, as they are configured. */
+  readonly addresses: readonly string[]
+  /** True for the leader of the node, whose address may change. */
+  readonly isMain: boolean
+  /** The patterns that this node receives from the leader. */
+  readonly received: readonly string[]
+}
+
+/**
+ * Tracks the leaders with which a follower has never synced. Until then, it can't tell whether an entry is missing.
+ * Unlike the links, this exists from the start of a node, and on each server of a shared store.
+ */
+export class FirstSync {
+  readonly #store: Store
+  readonly #env: Env
+  readonly #failed: (error: unknown) => void
+  #awaited: readonly Upstream[]
+  #cancelPoll: CancelTimer | undefined
+
+  /** @param failed called if the store can't be read or written in the background */
+  constructor(
+    store: Store,
+    env: Env,
+    leaders: readonly Upstream[],
+    failed: (error: unknown) => void,
+  ) {
+    this.#store = store
+    this.#env = env
+    this.#failed = failed
+    this.#awaited = leaders
+  }
+
+  /** Reads which leaders the node has synced with before. */
+  async load(): Promise<void> {
+    const store = this.#store
+    if (this.#awaited.length === 0) return
+    const saved = await readDecodedMetadata(store, RECORD.awaitedLeaders, texts)
+    if (saved !== undefined) this.#keep((leader) => saved.includes(this.#nameOf(leader)))
+    else if (await readMetadata(store, RECORD.synced)) this.#awaited = []
+    // A node may have stopped before it saved either record, which 0.9.0 did only at the next heartbeat.
+    for (const leader of this.#awaited)
+      if (await hasCheckpoints(store, this.#env, leader)) this.#keep((other) => other !== leader)
+  }
+
+  /** Follows the progress of the other servers of a shared store, until {@link stop}. */
+  start(): void {
+    if (this.#store.lead === undefined || this.#awaited.length === 0) return
+    this.#cancelPoll = this.#env.setTimer(POLL_MS, () => {
+      if (this.#store.available) this.load().catch(this.#failed)
+      this.start()
+    })
+  }
+
+  stop(): void {
+    this.#cancelPoll?.()
+  }
+
+  /** True if the entry at `path` may still come from a leader with which this node has never synced. */
+  awaits(path: string): boolean {
+    return this.#awaited.some(({ received }) => received.some((key) => matches(key, path)))
+  }
+
+  /** Records that the node has all entries of the leader at this base URL. */
+  end(url: string): void {
+    if (!this.#awaited.some((leader) => leader.url === url)) return
+    this.#keep((leader) => leader.url !== url)
+    const value = pack(texts.write(this.#awaited.map((leader) => this.#nameOf(leader))))
+    this.#store.saveNotes([{ name: RECORD.awaitedLeaders, value }]).catch(this.#failed)
+  }
+
+  /** Makes the extension that ends the wait for a leader once a link has repaired all patterns. */
+  createExtension({ addresses }: Sync): SyncExtension {
+    return {
+      attach: (session) => ({
+        advanced: () => {
+          if (this.#awaited.length === 0 || !session.open || session.unrepaired.length > 0) return
+          for (const { url, isMain } of this.#awaited)
+            if (isMain ? session.leads : addresses.nodeAt(url) === session.peer.nodeId)
+              this.end(url)
+        },
+      }),
+    }
+  }
+
+  #keep(isAwaited: (leader: Upstream) => boolean): void {
+    this.#awaited = this.#awaited.filter(isAwaited)
+  }
+
+  #nameOf({ url, isMain }: Upstream): string {
+    return isMain ? '' : this.#env.hash(url)
+  }
+}
+
+/** True if the store has a position for each pattern of a leader. It gets one at the end of the pattern's first repair. */
+async function hasCheckpoints(store: Store, env: Env, { addresses }: Upstream): Promise<boolean> {
+  for (const address of addresses) {
+    const nodeId = await readNodeAt(store, env, address)
+    const peer = nodeId ? (await KnownPeers.read(store)).get(nodeId) : undefined
+    if (peer && receivedKeys(peer).every((key) => store.checkpoint(peer.nodeId, key))) return true
+  }
+  return false
+}
