@@ -79,6 +79,8 @@ export interface OutboxPlace {
   readonly start?: string | undefined
   /** True if the write is restamped, and no retry. So it follows all that its device has delivered under other ids. */
   readonly inOrder?: boolean | undefined
+  /** True if a connected device has sent the write at once. */
+  readonly immediate?: boolean | undefined
 }
 
 /**
@@ -171,7 +173,8 @@ function placeIn(fields: ReadonlyMap<string, string>): ReceivedWrite['place'] {
   if (span[0] >= span[1]) invalid("'after' must be less than 'stamp'")
   const start = START_ID.exec(fields.get('start') ?? '')?.[1]
   const inOrder = fields.get('inOrder') === 'true' || undefined
-  return { outbox: CLIENT_ORIGIN + outbox, span, start, inOrder }
+  const immediate = fields.get('immediate') === 'true' || undefined
+  return { outbox: CLIENT_ORIGIN + outbox, span, start, inOrder, immediate }
 }
 
 function timestampIn(fields: ReadonlyMap<string, string>, name: string): bigint {

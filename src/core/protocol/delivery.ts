@@ -13,6 +13,8 @@ export interface OutboxPosition {
   readonly start?: string | undefined
   /** True if the write has a new client id only because it was restamped. No later write has passed it. */
   readonly inOrder?: boolean | undefined
+  /** True if a connected device sends the write for the first time, and behind no backlog. */
+  readonly immediate?: boolean | undefined
   /**
    * For a call to a node that greets with `seals`: a position in each run to which it was sent without an answer. Each
    * `run` is cut after its second word.
@@ -58,6 +60,7 @@ export function deliveredJson(write: DeliveredWrite): string {
   if (position) json += `,"outbox":"${position.outbox}","after":${position.after}`
   if (position?.start) json += `,"start":"${position.start}"`
   if (position?.inOrder) json += ',"inOrder":true'
+  if (position?.immediate) json += ',"immediate":true'
   if (position?.sentAt) json += `,"sentAt":${JSON.stringify(position.sentAt)}`
   if (write.ifExists) json += ',"ifExists":true'
   if (write.checked) json += ',"checked":true'

@@ -8,6 +8,9 @@ import {
   correctedCopyIn,
   type Edit,
   EntryWriter,
+  findTimestampAbove,
+  isImmediate,
+  mayBeRaisedFrom,
   isObject,
   type Outcome,
   type Timestamped,
@@ -99,17 +102,22 @@ export function deliveredEntry(
   const { setBack = 0n, place } = delivery
   const minted = mintedTimestamp(delivery)
   if (stored && hasCorrectedCopy(stored, delivery, hand, context)) return ['known']
-  const plain = mergedAt(hand.stamp, stored, delivery, { hand, context })
-  const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
-  if (stored === undefined || stored.visibleEntry !== undefined) return plain
-  if (!hasLost && !(plain[1] && precedesOnlyFutureWrites(stored, delivery, hand, context)))
-    return plain
   const raisedTo = (stamp: bigint): Outcome => {
     const [outcome, entry] = mergedAt(stamp, stored, delivery, { hand, context })
     if (entry === undefined) return [outcome]
     // The mark also tells a clock correction that the timestamp is not the time of the write.
     return [outcome, { ...entry, overrules: true }]
   }
+  if (stored && stored.visibleEntry === undefined && isImmediate(delivery, clock.time())) {
+    const edit = () => delivery.amounts ?? editOf(delivery, stored)
+    const raised = findTimestampAbove(stored.entry, edit, hand.stamp, clock)
+    if (raised !== undefined) return raisedTo(raised)
+  }
+  const plain = mergedAt(hand.stamp, stored, delivery, { hand, context })
+  const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
+  if (stored === undefined || stored.visibleEntry !== undefined) return plain
+  if (!hasLost && !(plain[1] && precedesOnlyFutureWrites(stored, delivery, hand, context)))
+    return plain
   const causal = causalTimestamp(stored, delivery, hand)
   if (causal === 'known') return [causal]
   if (causal !== undefined) return raisedTo(causal)
@@ -143,7 +151,7 @@ function precedesOnlyFutureWrites(
   return later.length > 0 && later.every((write) => clock.isAhead(write.stamp))
 }
 
-/** True if another node has accepted the write, and one of the two nodes has corrected its timestamp. */
+/** True if another node has accepted the write, and one of the two nodes has corrected or raised its timestamp. */
 function hasCorrectedCopy(
   stored: StoredVersion,
   delivery: Delivery,
@@ -153,7 +161,8 @@ function hasCorrectedCopy(
   const { place, step, amounts } = delivery
   const minted = mintedTimestamp(delivery)
   const isMoved = minted !== hand.stamp || !!step
-  if (place === undefined || amounts || (step === 0n && !isMoved)) return false
+  const mayBeMoved = step !== 0n || isMoved || stored.entry.overrules
+  if (place === undefined || amounts || !mayBeMoved) return false
   const copy = correctedCopyIn(stored.entry, [place.outbox, hand.origin], minted, context.nodeId)
   if (copy === undefined || isMoved) return copy !== undefined
   // One in a million timestamps matches by chance, so without a sign of a wrong clock the values must match too.
@@ -204,7 +213,12 @@ function causalTimestamp(
     author.origin === hand.origin &&
     author.via === undefined &&
     competingWrites(stored.entry, undefined, stamp).some(isOwn)
-  const followsOwn = later.every((write) => isOwn(write) || precedesOwn(write) || isOwnCall(write))
+  // An immediate write has been raised above others, and the device's next one follows it.
+  const raised = later.filter((write) => isOwn(write) && mayBeRaisedFrom(hand.stamp, write.stamp))
+  const precedesRaised = ({ stamp }: Timestamped) => raised.some((write) => stamp < write.stamp)
+  const followsOwn = later.every(
+    (write) => isOwn(write) || precedesOwn(write) || isOwnCall(write) || precedesRaised(write),
+  )
   return later.length > 0 && followsOwn ? ceilingOf(stored) + 1n : undefined
 }
 

@@ -28,11 +28,13 @@ export interface Delivery {
 /**
  * Splits the pending writes into messages for the server. Each write names the timestamp of the write queued before it,
  * so that the server can tell whether it has missed one.
+ * @param isCaughtUp true if the outbox has been empty on this connection, and no delivery has failed since
  */
 export function* deliveriesOf(
   { client: own, writes, refused, retried }: Outgoing,
   { principal, seals }: Partial<Pick<Hello, 'principal' | 'seals'>> = {},
   hasStopped = false,
+  isCaughtUp = false,
 ): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
   const previous = new Map<string, bigint>()
@@ -58,7 +60,8 @@ export function* deliveriesOf(
     if (held.has(write)) continue
     const inOrder = client !== outbox && !!write.setBack && !retried.has(write.stamp)
     const sentAt = seals && isCall(write) ? (write.sentAt ?? []) : undefined
-    const position = { outbox, after, inOrder, sentAt }
+    const immediate = isCaughtUp && client === own && !retried.has(write.stamp)
+    const position = { outbox, after, inOrder, immediate, sentAt }
     let text = writeJson(write, position, ifExists)
     if (write.base && text.length > MAX_CHARACTERS_WITH_BASE)
       text = writeJson(withoutBase(write), position, ifExists)
