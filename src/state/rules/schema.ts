@@ -197,8 +197,7 @@ function newAjv(draft: Draft, more?: Options): Ajv {
 function compiled(name: string, schema: JsonSchema): Check {
   const { $schema, $async } = schema
   const draft = typeof $schema === 'string' && $schema.includes('draft-07') ? '07' : '2020-12'
-  const checker = schemaCheckers.get(draft) ?? newAjv(draft)
-  schemaCheckers.set(draft, checker)
+  const checker = schemaCheckers.getOrInsertComputed(draft, () => newAjv(draft))
   try {
     // Ajv would answer with a promise, which would pass for a yes.
     if ($async) throw new Error('leave $async out')
