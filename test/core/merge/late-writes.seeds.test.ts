@@ -40,6 +40,17 @@ const step = fc.record({
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
+/** Two queued writes and a newer one, after which the second meets a raised value. Chance alone rarely does that. */
+const contest = step.map((each): Step[] => [
+  { ...each, does: 'queue', kind: 'patch', names: ['days'] },
+  { ...each, does: 'queue', kind: 'patch', names: ['status', 'note'] },
+  { ...each, does: 'write', kind: 'patch', names: ['status', ...each.names] },
+])
+
+const history = fc
+  .array(fc.oneof({ arbitrary: step, weight: 8 }, contest), { minLength: 10, maxLength: 40 })
+  .map((steps) => steps.flat())
+
 type Made = Pick<ClientWrite, 'kind' | 'path' | 'data' | 'stamp'>
 
 const claimAt = (node: Shop) => JSON.parse(node.data()!) as Claim
@@ -113,7 +124,7 @@ async function play(steps: readonly Step[]): Promise<void> {
 }
 
 test('late writes leave what their filter returns, count once, and converge', async () => {
-  await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), play), {
+  await fc.assert(fc.asyncProperty(history, play), {
     numRuns: RUNS,
   })
 })
