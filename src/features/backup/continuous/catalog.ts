@@ -141,8 +141,15 @@ export class Catalog {
     const verdicts = await mapInParallel(others, async ({ id }) => {
       const segments = ancestors[id]
       if (segments === undefined) return true
-      // One segment may have been on its way when its writer ended.
-      return segments !== null && (await this.listSegments(id, segments + 1)).length > 0
+      if (segments === null) return false
+      const [next, ...later] = await this.listSegments(id, segments)
+      if (next === undefined) return false
+      // One segment may have been on its way when its writer ended, but that was cut before the successor began.
+      const successor = runs.find(
+        (run) => (run.id === own || run.id in ancestors) && run.header?.ancestors[id] === segments,
+      )
+      const isLate = successor !== undefined && next.lastCommitMs > successor.startMs
+      return isLate || later.length > 0 || next.number > segments
     })
     return others.filter((_, at) => verdicts[at])
   }

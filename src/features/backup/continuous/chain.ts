@@ -1,4 +1,5 @@
 import type { Base, Catalog, LogEnd, Run } from './catalog.ts'
+import { isReached, type Moment, NEWEST } from './moment.ts'
 import type { Segment } from './names.ts'
 
 /** A run in a chain, with the number of its segments that belong to the chain. */
@@ -42,8 +43,8 @@ export class Chain {
       .reverse()
   }
 
-  /** Lists the segments after a base, up to the first that has a commit after `atMs`. */
-  async follow(base: Base, atMs = Infinity): Promise<Replay> {
+  /** Lists the segments after a base, up to a moment. */
+  async follow(base: Base, moment: Moment = NEWEST): Promise<Replay> {
     const segments: Segment[] = []
     const first = this.#links.findIndex(({ run }) => run.id === base.run)
     for (const { run, segments: count } of this.#links.slice(first)) {
@@ -54,13 +55,16 @@ export class Chain {
         if (next >= count) break
         hasLater = segment.number !== next
         if (hasLater) break
-        if (next >= least && segment.lastCommitMs > atMs) return { segments }
+        if (next >= least && !isReached(moment, run.id, next, segment.lastCommitMs))
+          return { segments }
         segments.push(segment)
         next++
       }
       if (!hasLater && next >= (count === Infinity ? least : count)) continue
       // Each segment has a time of its own, so the missing one is after that time.
-      if (next >= least && segments.at(-1)?.lastCommitMs === atMs) return { segments }
+      const isAtEnd = segments.at(-1)?.lastCommitMs === moment.atMs
+      if (next >= least && isAtEnd && !isReached(moment, run.id, next, Infinity))
+        return { segments }
       return { segments, gap: `the segment ${next} of the run ${run.id} is missing` }
     }
     return { segments }

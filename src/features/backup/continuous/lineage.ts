@@ -10,6 +10,18 @@ export interface Lineage {
    * successor has seen it in the bucket.
    */
   readonly runs: Readonly<Record<string, number | null>>
+  readonly stored?: Stored | undefined
+}
+
+/** The last run whose header a bucket has acknowledged. */
+export interface Stored {
+  readonly run: string
+  /** Identifies that bucket. */
+  readonly location: string
+  /** The store's epoch. It keeps a restored node from missing the runs of its earlier machine. */
+  readonly epoch: string
+  /** The runs whose return ends the alarm of a missing backup. */
+  readonly missing: readonly string[]
 }
 
 export function packLineage(lineage: Lineage): Uint8Array {

@@ -9,11 +9,13 @@ import { formatTime } from '../../../core/fleet/format.ts'
 //   runs/RUN/base-NUMBER-TIME.json       its manifest, which comes last
 //   runs/RUN/log/NUMBER-TIME             a segment, with the time of its last commit
 //   files/ALIAS-TIME.PART                a file, with the time at which it was sent
+//   EARLIER-BACKUPS-MISSING.txt          the alarm of a node that has not found its last run
 //
 // A PART is a number. That of the last part ends in `.last`.
 
 export const RUNS = 'runs/'
 export const FILES = 'files/'
+export const NOTICE_FILE = 'EARLIER-BACKUPS-MISSING.txt'
 
 const RUN_ID = /^(\d{6,})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z-[0-9a-f]{8}$/
 

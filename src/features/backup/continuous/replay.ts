@@ -90,7 +90,7 @@ export async function replay(
   base: Base,
   copy: Copy,
 ): Promise<Replayed> {
-  const { segments, gap } = await plan.chain.follow(base, plan.atMs)
+  const { segments, gap } = await plan.chain.follow(base, plan.moment)
   const needed = base.until - base.from + 1
   /** @param count the number of segments before the fault */
   const explain = (fault: string, count: number) =>
@@ -100,7 +100,7 @@ export async function replay(
   if (gap) throw explain(gap, segments.length)
   const { records, damaged } = await copyBase(parts, base, copy)
   const users = await applySegments(parts, segments, { copy, damaged, explain })
-  const lineage = await adoptRuns(parts.env, copy, plan.seen)
+  const lineage = await adoptRuns(parts.env, copy, plan.ancestors)
   return {
     ...{ takenMs: segments.at(-1)!.lastCommitMs, records, segments: segments.length },
     users: users && { tokens: users[0], state: users[1] ?? undefined },
@@ -169,14 +169,14 @@ async function applySegments(
   return lastUsers
 }
 
-/** Makes all runs that the restore saw ancestors of the restored store, so that none of them counts as its rival. */
-async function adoptRuns(env: Env, copy: Copy, seen: readonly string[]): Promise<Lineage> {
+/** Records the ancestors of the restored store, so that none of them counts as its rival. */
+async function adoptRuns(env: Env, copy: Copy, runs: Lineage['runs']): Promise<Lineage> {
   const engine = await copy.open(STORE)
   const key = metadataKey(RECORD.backupLineage)
   const stored = engine.get(key)
   // The record may be among the damaged ones.
   const fileKey = stored ? unpackLineage(stored).fileKey : randomId(env) + randomId(env)
-  const lineage = { fileKey, runs: Object.fromEntries(seen.map((id) => [id, null])) }
+  const lineage = { fileKey, runs }
   await engine.write([{ key, value: packLineage(lineage) }])
   return lineage
 }

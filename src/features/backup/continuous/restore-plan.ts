@@ -3,6 +3,8 @@ import { formatTime } from '../../../core/fleet/format.ts'
 import { mapInParallel } from './bucket.ts'
 import type { Base, Catalog, Run } from './catalog.ts'
 import { Chain } from './chain.ts'
+import type { Lineage } from './lineage.ts'
+import { findMoment, isReached, type Moment } from './moment.ts'
 import type { Segment } from './names.ts'
 
 export interface RestoreChoice {
@@ -16,9 +18,9 @@ export interface RestorePlan {
   readonly chain: Chain
   /** The bases from which to try, best first. */
   readonly bases: readonly Base[]
-  readonly atMs: number
-  /** The ids of all runs in the bucket. */
-  readonly seen: readonly string[]
+  readonly moment: Moment
+  /** The chosen run and its ancestors. A rejected run is not among them, and so stays a rival. */
+  readonly ancestors: Lineage['runs']
   /** A newer run than the restored one. It has no base, so its writes are lost. */
   readonly skipped: Run | undefined
 }
@@ -34,9 +36,11 @@ export async function planRestore(catalog: Catalog, choice: RestoreChoice): Prom
   const runs = await catalog.listRuns()
   const head = await chooseHead(catalog, runs, choice.run)
   const lineage = runs.filter((run) => run === head || run.id in (head.header?.ancestors ?? {}))
-  const begun = lineage.filter(({ startMs }) => startMs <= atMs)
+  const moment = await findMoment(catalog, lineage, atMs)
+  const begun = lineage.filter(({ id, startMs }) => isReached(moment, id, 0, startMs))
   const follow = (run: Run) => new Chain(catalog, runs, { run: run.id, segments: Infinity })
-  const listBases = (run: Run) => follow(run).bases.filter(({ endMs }) => endMs <= atMs)
+  const listBases = (run: Run) =>
+    follow(run).bases.filter((base) => isReached(moment, base.run, base.until, base.endMs))
   const run = begun.findLast((each) => listBases(each).length > 0)
   if (run === undefined) {
     const first = lineage.flatMap(({ bases }) => bases)[0]
@@ -54,15 +58,16 @@ export async function planRestore(catalog: Catalog, choice: RestoreChoice): Prom
     const why = `it has no base for that time, since the node had restarted or lost its bucket; the last time before it is --at ${earlier}`
     throw skerryError('BACKUP_INVALID', why)
   }
-  const seen = runs.map(({ id }) => id)
+  const ancestors = { ...head.header?.ancestors, [head.id]: null }
   const chain = follow(run)
-  return { chain, bases: await preferWhole(chain, listBases(run), atMs), atMs, seen, skipped }
+  const bases = await preferWhole(chain, listBases(run), moment)
+  return { chain, bases, moment, ancestors, skipped }
 }
 
 /** An earlier base and its segments still have the records that were damaged on the node since. */
-async function preferWhole(chain: Chain, bases: Base[], atMs: number): Promise<Base[]> {
+async function preferWhole(chain: Chain, bases: Base[], moment: Moment): Promise<Base[]> {
   const whole = bases.find(({ damaged }) => damaged === 0)
-  if (!whole || whole === bases[0] || (await chain.follow(whole, atMs)).gap) return bases
+  if (!whole || whole === bases[0] || (await chain.follow(whole, moment)).gap) return bases
   return [whole, ...bases.filter((base) => base !== whole)]
 }
 

@@ -23,6 +23,7 @@ import {
   packLineage,
   unpackLineage,
 } from './lineage.ts'
+import { type LastRun, MissingAlarm } from './missing-alarm.ts'
 import * as names from './names.ts'
 import { removeExpired, removeUnfinished } from './retention.ts'
 import type { Retries } from './retries.ts'
@@ -45,8 +46,10 @@ const UNENCRYPTED =
 /** What a node gives to its continuous backup. */
 export interface BackupParts {
   readonly env: Env
-  readonly store: Pick<Store, 'nodeId' | 'epoch' | 'notes' | 'saveNotes'>
+  readonly store: Pick<Store, 'nodeId' | 'epoch' | 'formerly' | 'notes' | 'saveNotes'>
   readonly bucket: Bucket
+  /** Identifies the bucket. It differs after the operator has chosen another. */
+  readonly location: string
   readonly encode: Codec
   /** Empty for no encryption, and undefined if the operator has not chosen. */
   readonly recipients: readonly string[] | undefined
@@ -71,6 +74,8 @@ export interface RunHost {
   readonly retries: Retries
   /** Cuts a segment that has the users, whether or not anything has changed. */
   cutForBase(): ReturnType<SegmentLog['append']>
+  /** Cuts a segment with the present time, whether or not anything has changed. */
+  cutNow(): void
   /** Is called when {@link RunWriter.sinceMs} may have changed. */
   changed(): void
   /** Asks for a new run, since this one can't be restored. */
@@ -89,6 +94,7 @@ export class RunWriter {
   /** Undefined while no segment is of use: until the first base begins, unless the run continues another. */
   log: SegmentLog | undefined
   readonly files: FileQueue
+  readonly alarm: MissingAlarm
   readonly #parts: BackupParts
   readonly #host: RunHost
   readonly #id: string
@@ -131,6 +137,7 @@ export class RunWriter {
     this.#continues = continues
     this.#bucket = host.retries.wrap(parts.bucket, this.#abort.signal)
     this.#catalog = new Catalog(host.retries.wrap(parts.bucket, this.#abortUpkeep.signal))
+    this.alarm = new MissingAlarm(this.#catalog.bucket)
     this.files = new FileQueue(
       {
         ...{ env, source: files, signal: this.#abort.signal, changed: () => host.changed() },
@@ -227,23 +234,26 @@ export class RunWriter {
 
   /** Records the run in the store, and then in the bucket. In the other order, a crash would make it a rival. */
   async #announce(): Promise<void> {
-    const { store, recipients } = this.#parts
+    const { store, recipients, location } = this.#parts
     const catalog = this.#catalog
     const runs = await catalog.listRuns()
     if (recipients === undefined && runs.at(-1)?.header?.recipients.length)
       throw new Error(UNENCRYPTED)
     this.#ancestors = await countAncestors(catalog, runs, this.#lineage)
+    await this.alarm.inspect(runs, this.#lineage, this.#findStored())
     const chain = this.#continues && new Chain(catalog, runs, this.#continues)
     if (!chain || chain.length >= MAX_CHAIN_RUNS || (await chain.findFault()))
       this.#continues = undefined
     const lineage = { ...this.#lineage, runs: { ...this.#ancestors, [this.#id]: null } }
     this.#abortUpkeep.signal.throwIfAborted()
-    await store.saveNotes([{ name: RECORD.backupLineage, value: packLineage(lineage) }])
+    await this.#saveLineage(lineage)
     const header: Header = {
       ...{ format: FORMAT, node: store.nodeId, epoch: store.epoch, recipients: recipients ?? [] },
       ...{ ancestors: this.#ancestors, continues: this.#continues },
     }
     await catalog.bucket.put(names.nameHeader(this.#id), encodeJson(header))
+    const stored = { run: this.#id, location, epoch: store.epoch, missing: this.alarm.missing }
+    if (!this.#abortUpkeep.signal.aborted) await this.#saveLineage({ ...lineage, stored })
     if (this.#continues) {
       this.lastBaseMs = chain!.bases[0]!.startMs
       this.#unprotectedSinceMs = undefined
@@ -252,8 +262,27 @@ export class RunWriter {
     this.#host.changed()
   }
 
+  async #saveLineage(lineage: Lineage): Promise<void> {
+    await this.#parts.store.saveNotes([{ name: RECORD.backupLineage, value: packLineage(lineage) }])
+  }
+
+  /** Returns the last run that this store has put into this bucket. */
+  #findStored(): LastRun | undefined {
+    const { store, location } = this.#parts
+    const { stored } = this.#lineage
+    // A lineage of 0.9.0 names no bucket, but only a log in the same bucket is continued.
+    if (stored === undefined) return this.#continues && { run: this.#continues.run, missing: [] }
+    const isOwn = [store.epoch, ...store.formerly].includes(stored.epoch)
+    return isOwn && stored.location === location ? stored : undefined
+  }
+
   /** Does what is due. Resolves to false if it has failed. */
   async #keepUp(): Promise<boolean> {
+    if (this.alarm.isRaised && !(await this.alarm.hasNotice())) {
+      this.alarm.isRaised = false
+      // If a disk was mounted over the notice, it lacks this run.
+      this.#checkedMs = -Infinity
+    }
     const isBaseDue = this.#baseDueInMs === 0
     if (!isBaseDue && this.#parts.env.monotonicMs() - this.#checkedMs < CHECK_MS) return true
     const taking = (this.#taking = isBaseDue ? this.#requested : undefined)
@@ -284,6 +313,10 @@ export class RunWriter {
     const runs = await this.#listRuns()
     const fault = this.hasBase && (await new Chain(catalog, runs, end).findFault())
     if (fault) this.#host.broken(fault)
+    this.#abortUpkeep.signal.throwIfAborted()
+    // A copy of this node counts it as an ancestor that has ended. Without a later segment, so would a restore.
+    if (this.rivals.length > 0 && this.log) this.#host.cutNow()
+    await this.alarm.endIfBack(runs)
     for (const { decided } of runs.flatMap(({ bases }) => bases.at(-1) ?? []))
       if (decided !== undefined) await this.#parts.hearDecided(decided)
     const aliases = await this.files.compare(() => catalog.listFiles())

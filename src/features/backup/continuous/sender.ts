@@ -182,6 +182,7 @@ export class Sender {
     const host = {
       retries: this.#retries,
       cutForBase: () => this.#cut(this.#run!.log!, { isEndOfBase: true }),
+      cutNow: () => void this.#cut(this.#run!.log!),
       changed: () => this.#changed(),
       broken: (why: string) => this.#replaceBrokenRun(why),
     }

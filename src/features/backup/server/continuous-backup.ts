@@ -94,6 +94,7 @@ export class ContinuousBackup {
     const failingMs = failure ? env.monotonicMs() - failure.sinceMs : 0
     return diagnoseContinuous(store.nodeId, {
       ...{ to: this.to, fault, hasBase: run?.hasBase ?? false, rivals: run?.rivals ?? [] },
+      isMissing: run?.alarm.isRaised ?? false,
       lateMs: behindMs >= this.#withinMs + GRACE_MS ? behindMs : undefined,
       failure: failure?.cause ?? run?.baseFailure,
       isFailureLasting: failingMs >= GRACE_MS || run?.baseFailure !== undefined,
@@ -113,6 +114,7 @@ export class ContinuousBackup {
     this.#sender = new Sender({
       ...{ env, store, crc32, recipients, bucket: this.#bucket, changes: changes! },
       ...{ withinMs: this.#withinMs, keepForMs: durationMs(keepFor ?? DEFAULT_KEEP_FOR) },
+      location: this.#bucket.location,
       encode: createEncoder(encryption?.encrypt),
       files: readChecked(new FolderVolume(options.data!)),
       databases: listDatabases().map(([name]) => name),

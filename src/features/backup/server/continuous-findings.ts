@@ -1,5 +1,6 @@
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { counted, listed, spanOf } from '../../../core/fleet/format.ts'
+import { NOTICE_FILE } from '../continuous/names.ts'
 import type { Problem } from './findings.ts'
 
 /** The time beyond `within` for which the bucket may be behind or fail without a finding. */
@@ -14,6 +15,8 @@ export interface ContinuousStatus {
   readonly failure: string | undefined
   /** True if that has lasted for more than a moment. */
   readonly isFailureLasting: boolean
+  /** True from the loss of the node's last run, until that is back or the operator accepts it. */
+  readonly isMissing: boolean
   readonly rivals: readonly string[]
   /** Says which object was recently found missing. */
   readonly fault: string | undefined
@@ -23,10 +26,20 @@ export interface ContinuousStatus {
 }
 
 export function diagnoseContinuous(node: string, status: ContinuousStatus): Finding[] {
-  return [findDelay, findRivals, findFault, findFiles, findUsers, findKept].flatMap((find) => {
+  const finders = [findMissing, findDelay, findRivals, findFault, findFiles, findUsers, findKept]
+  return finders.flatMap((find) => {
     const problem = find(status)
     return problem ? { kind: 'backup', node, ...problem } : []
   })
+}
+
+function findMissing({ to, isMissing }: ContinuousStatus): Problem | undefined {
+  if (!isMissing) return undefined
+  return {
+    urgency: 'now',
+    says: `has not found its earlier backup in ${to}, and has begun a new one there.`,
+    advice: `If its disk is not mounted, the new backup may be on the same disk as the data: mount it. Otherwise find out what has deleted it. To accept the loss, delete ${NOTICE_FILE} there.`,
+  }
 }
 
 function findDelay(status: ContinuousStatus): Problem | undefined {

@@ -18,6 +18,10 @@ export class FolderBucket implements Bucket {
     this.#dir = resolve(dir)
   }
 
+  get location(): string {
+    return this.#dir
+  }
+
   async put(name: string, bytes: Uint8Array): Promise<void> {
     const file = join(this.#dir, name)
     try {

@@ -5,9 +5,9 @@ import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { MANIFEST_FILE } from '../../../server/backup/backup.ts'
+import { NOTICE_FILE } from '../continuous/names.ts'
 import { datedBackups } from './rotation.ts'
 
-const NOTICE_FILE = 'EARLIER-BACKUPS-MISSING.txt'
 const NOTICE =
   'Skerry has found none of its earlier backups in this folder. Is their disk mounted?\n' +
   'If you have moved or deleted them on purpose, delete this file to end the alarm.\n'

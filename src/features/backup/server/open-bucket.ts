@@ -1,7 +1,7 @@
 import type { Bucket } from '../continuous/bucket.ts'
 import { isS3Address } from './table.ts'
 
-export type OpenedBucket = Bucket & { close(): void }
+export type OpenedBucket = Bucket & { readonly location: string; close(): void }
 
 /**
  * @param address `s3://BUCKET/PREFIX`, or a folder

@@ -74,6 +74,10 @@ export class S3Bucket implements Bucket {
     setMaxListeners(0, this.#abort.signal)
   }
 
+  get location(): string {
+    return `${this.#root}/${this.#prefix}`
+  }
+
   async put(name: string, bytes: Uint8Array): Promise<void> {
     await this.#call('put', this.#prefix + name, bytes)
   }

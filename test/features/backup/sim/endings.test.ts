@@ -61,3 +61,38 @@ test('crashes that are an hour apart are no crash loop, so each time before them
     for (const [atMs, state] of states)
       expect(fingerprint((await restoreTo(atMs)).engines)).toBe(state)
   }))
+
+test.for(['runs', 'starts after a crash', 'starts after a stop'])(
+  'a restore to a time goes past the segments of a clock that was fast while the node %s',
+  (when) =>
+    play(async (world) => {
+      const { node, restoreTo } = await start(world)
+      if (when === 'starts after a crash') node.kill()
+      if (when === 'starts after a stop') await node.stop()
+      node.clock.step(2 * HOUR_MS)
+      if (when !== 'runs') await node.start()
+      for (let writes = 0; writes < 3; writes++) {
+        await node.write(true)
+        await world.run(20_000)
+        node.clock.set()
+      }
+      const atMs = readClock(world)
+      const state = fingerprint(node.engines)
+      await node.write(true)
+      await world.run(10_000)
+      expect(fingerprint((await restoreTo(atMs)).engines)).toBe(state)
+    }),
+)
+
+test('a restore to a time takes no later writes from a clock that was slow after it', () =>
+  play(async (world) => {
+    const { node, restoreTo } = await start(world)
+    const atMs = readClock(world)
+    const state = fingerprint(node.engines)
+    for (const stepMs of [0, -2 * HOUR_MS]) {
+      node.clock.step(stepMs)
+      await node.write(true)
+      await world.run(10_000)
+    }
+    expect(fingerprint((await restoreTo(atMs)).engines)).toBe(state)
+  }))

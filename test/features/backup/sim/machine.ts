@@ -59,6 +59,7 @@ export class Machine {
   /** The time at which each file was attached. */
   files = new Map<string, number>()
   running: Running | undefined
+  readonly clock: WallClock
   readonly #site: Site
   readonly #name: string
   #starts = 0
@@ -66,13 +67,14 @@ export class Machine {
   constructor(site: Site, name: string) {
     this.#site = site
     this.#name = name
+    this.clock = new WallClock(site.world)
   }
 
   /** @param hasBackup false for a start without the option, or of an earlier release */
   async start(hasBackup = true): Promise<void> {
     const { world, bucket, defect } = this.#site
     const process = new Process(world, `${this.#name} ${++this.#starts}`)
-    const env = simulatedEnv(world, process, new WallClock(world), world.random)
+    const env = simulatedEnv(world, process, this.clock, world.random)
     const changes = new Changes(env)
     changes.initialPositions = { ...this.positions }
     const open = (name: keyof Engines) =>
@@ -91,6 +93,7 @@ export class Machine {
           recipients: [],
         },
         ...{ databases: DATABASES, settings: '', withinMs: 2000, mark: this.mark },
+        location: 'bucket',
         ...{ partBytes: 500, maxQueuedBytes: 12_000 },
         keepForMs: defect === 'keeps too little' ? DAY_MS / 2 : KEEP_FOR_MS,
         files: {
