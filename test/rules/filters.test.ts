@@ -51,7 +51,7 @@ describe.each<[string, Filter]>([
       await node.store.write([{ path: PATH, decide: () => data }])
     const caller = new Caller(node, 'ada')
     for (const [name, write] of Object.entries(WAYS)) {
-      const { socket } = await caller.open('/_skerry/live')
+      const { socket } = await caller.open('/_skerry/live?protocol=2')
       expect(await write({ node, caller, socket, data: DATA }), name).toContain('FILTER_REFUSED')
     }
     expect(await node.state.list('stock/*')).toMatchObject([{ data: { count: 2 } }])
