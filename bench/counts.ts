@@ -14,6 +14,7 @@ await office.listen()
 await office.state.set('post', {})
 const shop = await createServer({ memory: true, port: 0, leader: office.url })
 await shop.listen()
+while ((await shop.state.keys()).length === 0) await setTimeout(1)
 let clients = 0
 
 async function like(length: number): Promise<void> {

@@ -11,7 +11,7 @@ import { runningNode } from './running.ts'
 async function shown(node: Server, path: string, data: string | undefined): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const look = (): void => {
-      node.state.text.get(path).then((entry) => {
+      node.store.read(path).then((entry) => {
         if (entry?.data !== data) return
         unwatch()
         resolve()

@@ -116,7 +116,7 @@ test('nodes that ask for certificates link with each other, and with nobody who 
   const stranger = await runningNode({ tls, leader: leader.url })
   const why = () => stranger.status().sync.waiting.map(({ lastError }) => lastError)
   await expect.poll(why, PATIENCE).toEqual([expect.stringMatching(/alert|hang up|ECONNRESET/)])
-  expect((await stranger.state.text.get('a'))?.data).toBeUndefined()
+  expect(await stranger.store.read('a')).toBeUndefined()
   // One that trusts nobody who vouches for the leader sends it nothing.
   const bare = await runningNode({ leader: leader.url })
   const refused = () => bare.status().sync.waiting.map(({ lastError }) => lastError)

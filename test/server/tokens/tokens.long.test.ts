@@ -129,7 +129,7 @@ test('nodes link with the token of a peer, as Windows saves it, and not without 
   await expect
     .poll(() => JSON.stringify(stranger.status().sync))
     .toContain('Unexpected server response: 401; check the token or the cluster secret')
-  expect(await stranger.state.text.get('a')).toBeUndefined()
+  expect(await stranger.store.read('a')).toBeUndefined()
 })
 
 test('browsers bring the token as a sub-protocol, which is answered with bearer', async () => {
