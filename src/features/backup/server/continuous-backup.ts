@@ -52,7 +52,7 @@ export class ContinuousBackup {
   readonly #openedMs: number
   readonly #abort = new AbortController()
   #sender: Sender | undefined
-  #loggedFailure: { readonly cause: string; readonly atMs: number } | undefined
+  #loggedFailure: { readonly kind: string; readonly atMs: number } | undefined
   #hasMarkFailed = false
   readonly #findingsLog: FindingsLog
 
@@ -206,8 +206,10 @@ export class ContinuousBackup {
   #logFailure(cause: string): void {
     const { env, options } = this.#context
     const last = this.#loggedFailure
-    if (last?.cause === cause && env.monotonicMs() - last.atMs < LOG_AGAIN_MS) return
-    this.#loggedFailure = { cause, atMs: env.monotonicMs() }
+    // A provider's message, in quotes, may differ for each request.
+    const kind = cause.split('"', 1)[0]!
+    if (last?.kind === kind && env.monotonicMs() - last.atMs < LOG_AGAIN_MS) return
+    this.#loggedFailure = { kind, atMs: env.monotonicMs() }
     warnOperator(options.logger, {}, `the backup has to try again: ${cause}`)
   }
 }

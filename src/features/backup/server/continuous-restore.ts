@@ -57,7 +57,7 @@ async function openIdentity(identity: string | undefined, recipients: readonly s
   return (await import('../../../server/backup/age.ts')).decryptionBy(identity, recipients)
 }
 
-/** The first request is not repeated, so that a wrong key or address fails at once. */
+/** Outlasts a short outage. That does not apply to the first request, so that a wrong key or address fails at once. */
 function retryReads(bucket: Bucket, signal: AbortSignal): Bucket {
   let hasAnswered = false
   async function retry<T>(read: () => Promise<T>): Promise<T> {

@@ -1,13 +1,16 @@
 import aws4 from 'aws4'
-import { Parser } from 'htmlparser2'
 import { hash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
+import { backoffMs } from '../../../core/backoff.ts'
 import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { reasonOf } from '../../../core/reason.ts'
+import { sleep } from '../../../core/sleep.ts'
 import { Agents, send } from '../../../runtime/http.ts'
 import { proxyRemark } from '../../../runtime/proxy.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import type { Bucket } from '../continuous/bucket.ts'
+import { describeRefusal, isTransient, readPage, readRefusal, type Refusal } from './s3-answer.ts'
 
 const CONNECT_MS = 10_000
 
@@ -18,28 +21,22 @@ const SLOWEST_BYTES_PER_MS = 16
 /** Providers close idle connections after 5 s or more. */
 const IDLE_MS = 4000
 
-const REGION = 'check AWS_REGION'
+/** Providers expect a client to repeat a request that finds them busy. These tries take up to two seconds. */
+const TRIES = 4
 
-/** The causes behind the error codes of S3. The message of an answer is not shown, since it may quote credentials. */
-const CAUSES: Readonly<Record<string, string>> = {
-  InvalidAccessKeyId: 'it does not know the key in AWS_ACCESS_KEY_ID',
-  SignatureDoesNotMatch: 'AWS_SECRET_ACCESS_KEY does not belong to the key',
-  ExpiredToken: 'AWS_SESSION_TOKEN has expired',
-  InvalidToken: 'AWS_SESSION_TOKEN is not valid',
-  NoSuchBucket: 'there is no such bucket; create it, or check its name and AWS_ENDPOINT_URL',
-  AccessDenied: 'the key lacks that permission',
-  RequestTimeTooSkewed: "this machine's clock is wrong",
-  PermanentRedirect: REGION,
-  AuthorizationHeaderMalformed: REGION,
-}
+const NO_LISTING = 'its answer is no list of objects'
 
 const ACTIONS = { list: 'GET', get: 'GET', put: 'PUT', delete: 'DELETE' }
+
+type Action = keyof typeof ACTIONS
 
 /** A prefix in a bucket of S3, or of a compatible provider. The environment has its endpoint and credentials. */
 export class S3Bucket implements Bucket {
   readonly #address: string
-  /** The bucket's URL, without a slash at its end. */
-  readonly #root: string
+  /** The URLs that the bucket may have, without a slash at their end. */
+  readonly #roots: readonly string[]
+  /** The one that the server means, once that is known. */
+  #root: string | undefined
   readonly #prefix: string
   readonly #region: string
   readonly #credentials: aws4.Credentials
@@ -61,7 +58,7 @@ export class S3Bucket implements Bucket {
     this.#address = address
     this.#prefix = folders.map((folder) => `${folder}/`).join('')
     this.#region = read('AWS_REGION') ?? 'us-east-1'
-    this.#root = locateBucket(
+    this.#roots = locateBucket(
       bucket,
       this.#region,
       read('AWS_ENDPOINT_URL_S3') ?? read('AWS_ENDPOINT_URL'),
@@ -75,7 +72,7 @@ export class S3Bucket implements Bucket {
   }
 
   get location(): string {
-    return `${this.#root}/${this.#prefix}`
+    return `${this.#roots[0]}/${this.#prefix}`
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
@@ -91,21 +88,15 @@ export class S3Bucket implements Bucket {
   }
 
   async list(folder: string, after?: string): Promise<string[]> {
-    const query = new URLSearchParams({ 'list-type': '2', delimiter: '/' })
-    query.set('prefix', this.#prefix + folder)
+    const query = this.#createQuery(folder)
     if (after !== undefined) query.set('start-after', this.#prefix + after)
     const names: string[] = []
     for (;;) {
-      const page = readElements(await this.#call('list', `?${query.toString()}`))
-      const [isTruncated] = page.get('ListBucketResult/IsTruncated') ?? []
-      const [token] = page.get('ListBucketResult/NextContinuationToken') ?? []
-      // The page of a proxy or a portal must not pass for an empty bucket.
-      if (isTruncated === undefined || (isTruncated === 'true' && token === undefined))
-        throw skerryError('BUCKET_FAILED', this.#address, 'its answer is no list of objects')
-      for (const key of page.get('Contents/Key') ?? []) names.push(key)
-      for (const key of page.get('CommonPrefixes/Prefix') ?? []) names.push(key)
-      if (isTruncated !== 'true') return names.map((key) => key.slice(this.#prefix.length)).sort()
-      query.set('continuation-token', token!)
+      const page = readPage((await this.#call('list', `?${query.toString()}`))!)
+      if (!page) throw skerryError('BUCKET_FAILED', this.#address, NO_LISTING)
+      for (const key of page.keys) names.push(key.slice(this.#prefix.length))
+      if (page.token === undefined) return names.sort()
+      query.set('continuation-token', page.token)
     }
   }
 
@@ -115,28 +106,73 @@ export class S3Bucket implements Bucket {
     this.#agents.destroy()
   }
 
+  #createQuery(folder: string): URLSearchParams {
+    return new URLSearchParams({ 'list-type': '2', delimiter: '/', prefix: this.#prefix + folder })
+  }
+
   /** Resolves to undefined if there is no such object. */
-  async #call(action: keyof typeof ACTIONS, target: string, body?: Uint8Array) {
-    const url = new URL(`${this.#root}/${target}`)
-    const { status, bytes } = await this.#send(ACTIONS[action], url, body).catch(
-      (error: unknown) => {
-        const cause = (error as Error).name === 'TimeoutError' ? 'it is silent' : reasonOf(error)
-        const why = `${url.host} does not answer (${cause}${proxyRemark(url)})`
-        throw skerryErrorFrom(error, 'BUCKET_FAILED', this.#address, why)
-      },
-    )
-    if (status >= 200 && status < 300) return bytes
-    const [code = ''] = readElements(bytes).get('Error/Code') ?? []
-    if (code === 'NoSuchKey' && (action === 'get' || action === 'delete')) return undefined
-    const shown = /^\w{1,64}$/.test(code) ? ` ${code}` : ''
-    const cause = Object.hasOwn(CAUSES, code) ? `, so ${CAUSES[code]}` : ''
-    const why = `it answers a ${action.toUpperCase()} with ${status}${shown}${cause}`
-    throw skerryError('BUCKET_FAILED', this.#address, why)
+  async #call(action: Action, target: string, body?: Uint8Array): Promise<Buffer | undefined> {
+    this.#root ??= await this.#chooseRoot()
+    const { bytes, refusal } = await this.#request(action, `${this.#root}/${target}`, body)
+    if (!refusal) return bytes
+    if (refusal.code === 'NoSuchKey' && (action === 'get' || action === 'delete')) return undefined
+    throw this.#explain(action, refusal)
+  }
+
+  /** Finds out which of the bucket's possible URLs the server means: the first that lists objects. */
+  async #chooseRoot(): Promise<string> {
+    if (this.#roots.length === 1) return this.#roots[0]!
+    const query = `${this.#createQuery('').toString()}&max-keys=1`
+    const refusals: Refusal[] = []
+    for (const root of this.#roots) {
+      const { bytes, refusal } = await this.#request('list', `${root}/?${query}`)
+      if (!refusal && readPage(bytes)) return root
+      if (refusal && isTransient(refusal)) throw this.#explain('list', refusal)
+      // That code says only that the server has read the second name of the bucket as a key.
+      if (refusal && refusal.code !== 'NoSuchKey') refusals.push(refusal)
+    }
+    const [first] = refusals
+    throw first
+      ? this.#explain('list', first)
+      : skerryError('BUCKET_FAILED', this.#address, NO_LISTING)
+  }
+
+  /** Repeats a request that fails for a moment. All requests of a backup are idempotent. */
+  async #request(action: Action, href: string, body?: Uint8Array) {
+    const url = new URL(href)
+    const { signal } = this.#abort
+    for (let tries = 1; ; tries++) {
+      try {
+        const answer = await this.#send(ACTIONS[action], url, body)
+        const refusal = readRefusal(answer)
+        if (!refusal || !isTransient(refusal) || tries === TRIES)
+          return { bytes: answer.bytes, refusal }
+      } catch (error) {
+        const isSilent = (error as Error).name === 'TimeoutError'
+        if (isSilent || signal.aborted || tries === TRIES) {
+          const cause = isSilent ? 'it is silent' : reasonOf(error)
+          const why = `${url.host} does not answer (${cause}${proxyRemark(url)})`
+          throw skerryErrorFrom(error, 'BUCKET_FAILED', this.#address, why)
+        }
+      }
+      await sleep(machineEnv, backoffMs(tries, machineEnv.random()), signal)
+    }
+  }
+
+  #explain(action: Action, refusal: Refusal): Error {
+    const { accessKeyId, secretAccessKey, sessionToken } = this.#credentials
+    const secrets = [accessKeyId, secretAccessKey, sessionToken].filter((one) => one !== undefined)
+    const why = `it answers a ${action.toUpperCase()} with ${describeRefusal(refusal, secrets)}`
+    return skerryError('BUCKET_FAILED', this.#address, why)
   }
 
   async #send(method: string, url: URL, body: Uint8Array | undefined) {
     // Some providers refuse `aws-chunked` and unsigned payloads, so each request has a length and a signed hash.
-    const headers = { 'X-Amz-Content-Sha256': hash('sha256', body ?? '') }
+    const headers = {
+      'X-Amz-Content-Sha256': hash('sha256', body ?? ''),
+      // A bucket with Object Lock needs a checksum, and this is the one that all providers know.
+      ...(body && { 'Content-MD5': hash('md5', body, 'base64') }),
+    }
     const path = url.pathname + url.search
     const request = { service: 's3', region: this.#region, host: url.host, method, path, headers }
     const signed = aws4.sign(request, this.#credentials)
@@ -155,39 +191,25 @@ export class S3Bucket implements Bucket {
   }
 }
 
-/** @throws SKERRY_OPTION_INVALID */
-function locateBucket(bucket: string, region: string, endpoint: string | undefined): string {
+/**
+ * Lists the URLs that a bucket may have. An endpoint that seems to name the bucket may also be a server of that name.
+ * @throws SKERRY_OPTION_INVALID
+ */
+function locateBucket(bucket: string, region: string, endpoint: string | undefined): string[] {
   if (!/^[\w-]+$/.test(region))
     throw skerryError('OPTION_INVALID', 'AWS_REGION', region, 'use a region such as eu-central-1')
   if (endpoint === undefined) {
     const host = `s3.${region}.amazonaws.com`
     // Amazon's certificate does not cover a name with dots.
-    return bucket.includes('.') ? `https://${host}/${bucket}` : `https://${bucket}.${host}`
+    return [bucket.includes('.') ? `https://${host}/${bucket}` : `https://${bucket}.${host}`]
   }
   const url = URL.parse(endpoint)
-  if (url && /^https?:$/.test(url.protocol) && !url.username && !url.password && !url.search)
-    return `${url.origin}${url.pathname.replace(/\/$/, '')}/${bucket}`
-  const why = 'use a URL such as https://s3.example.com, without the bucket or credentials'
-  throw skerryError('OPTION_INVALID', 'AWS_ENDPOINT_URL', '…', why)
-}
-
-/** Collects the texts of an XML answer, by the names of their element and its parent, such as `Error/Code`. */
-function readElements(xml: Uint8Array | undefined): Map<string, string[]> {
-  const texts = new Map<string, string[]>()
-  const open: string[] = []
-  let text = ''
-  const handlers = {
-    onopentagname(name: string) {
-      open.push(name)
-      text = ''
-    },
-    ontext: (piece: string) => void (text += piece),
-    onclosetag() {
-      const name = open.slice(-2).join('/')
-      texts.getOrInsert(name, []).push(text)
-      open.pop()
-    },
+  if (url && /^https?:$/.test(url.protocol) && !url.username && !url.password && !url.search) {
+    const path = url.pathname.replace(/\/$/, '')
+    const root = url.origin + path
+    const mayNameBucket = url.hostname.startsWith(`${bucket}.`) || path.endsWith(`/${bucket}`)
+    return mayNameBucket ? [`${root}/${bucket}`, root] : [`${root}/${bucket}`]
   }
-  new Parser(handlers, { xmlMode: true }).end(new TextDecoder().decode(xml))
-  return texts
+  const why = 'use a URL such as https://s3.example.com, without credentials'
+  throw skerryError('OPTION_INVALID', 'AWS_ENDPOINT_URL', '…', why)
 }
