@@ -19,8 +19,16 @@ export function encodeObject(encode: Codec, name: string, content: Packable): Pr
 }
 
 /** @throws DamagedObject, SKERRY_BACKUP_LOCKED, or the error of the bucket */
-export async function readObject(bucket: Bucket, decode: Codec, name: string): Promise<unknown> {
-  const bytes = await bucket.get(name)
+async function readObject(bucket: Bucket, decode: Codec, name: string): Promise<unknown> {
+  return decodeObject(decode, name, await bucket.get(name))
+}
+
+/** @throws DamagedObject, SKERRY_BACKUP_LOCKED */
+export async function decodeObject(
+  decode: Codec,
+  name: string,
+  bytes: Uint8Array | undefined,
+): Promise<unknown> {
   if (bytes === undefined) throw new DamagedObject(`${name} is missing`)
   try {
     const [ownName, content] = readTuple(unpack(await decode(bytes)), 'object')

@@ -20,14 +20,15 @@ import { RECORD } from '../../../store/records.ts'
 import type { Volume } from '../../../store/volume.ts'
 import { mapInParallel, prefetch } from './bucket.ts'
 import type { Base, Catalog } from './catalog.ts'
-import { type Codec, DamagedObject, readObject, readParts } from './content.ts'
+import { type Codec, DamagedObject, decodeObject, readParts } from './content.ts'
 import { createFileAlias, type Lineage, packLineage, unpackLineage } from './lineage.ts'
 import type { Segment } from './names.ts'
 import { adviseEarlierTime, type RestorePlan } from './restore-plan.ts'
 import type { SegmentContent, Users } from './segment-log.ts'
 
-/** Segments are merged into one commit up to this size. */
+/** Changes are merged into one commit up to this size and number. The memory for small ones depends on their number. */
 const COMMIT_BYTES = 8 * 1024 * 1024
+const COMMIT_KEYS = 5000
 
 /** Segments are small, so the time of a restore is that of the requests. */
 const PREFETCHED_SEGMENTS = 32
@@ -142,27 +143,32 @@ async function applySegments(
 ): Promise<Users | undefined> {
   const merged = new Map<string, Map<Change[0], Change[1]>>()
   let bytes = 0
+  let keys = 0
   let count = 0
   let lastUsers: Users | undefined
-  const read = ({ name }: Segment) => readObject(catalog.bucket, decode, name)
+  async function commit(): Promise<void> {
+    for (const [part, values] of merged) await writeChanges(copy, part, [...values])
+    merged.clear()
+    bytes = 0
+    keys = 0
+  }
+  const fetch = async ({ name }: Segment) => ({ name, object: await catalog.bucket.get(name) })
   try {
-    for await (const content of prefetch(segments, read, PREFETCHED_SEGMENTS)) {
-      const [changeSet, users] = content as SegmentContent
+    for await (const { name, object } of prefetch(segments, fetch, PREFETCHED_SEGMENTS)) {
+      // Decode one at a time, since that takes many times the size of the object.
+      const [changeSet, users] = (await decodeObject(decode, name, object)) as SegmentContent
       lastUsers = users ?? lastUsers
       for (const [part, changes] of changeSet) {
-        const values = merged.getOrInsert(part, new Map())
         for (const [key, value] of changes) {
-          values.set(key, value)
+          merged.getOrInsertComputed(part, () => new Map()).set(key, value)
           bytes += key.length + (value?.length ?? 0)
           if (value && damaged.size > 0) damaged.delete(`${part} ${key}`)
+          if (++keys === COMMIT_KEYS || bytes >= COMMIT_BYTES) await commit()
         }
       }
       progress('segments', ++count, segments.length)
-      if (bytes < COMMIT_BYTES && count < segments.length) continue
-      for (const [part, values] of merged) await writeChanges(copy, part, [...values])
-      merged.clear()
-      bytes = 0
     }
+    await commit()
   } catch (error) {
     throw error instanceof DamagedObject ? explain(error.message, count) : error
   }
