@@ -222,14 +222,14 @@ export const GUARDS = {
   },
   'continuous-backups': {
     files: [
-      'src/features/backup/continuous/{catalog,chain,content,file-queue,replay,restore-plan}.ts',
+      'src/features/backup/continuous/{catalog,chain,content,file-queue,missing-alarm,moment,replay,restore-plan}.ts',
       'src/features/backup/continuous/{retention,run-writer,segment-log,sender}.ts',
       'src/features/backup/server/{changed-users,check-options,codec,empty-start}.ts',
       'src/store/backup/changes.ts',
     ],
     tests: [
-      'test/features/backup/{codec,continuous,continuous-safety,defaults}.test.ts',
-      'test/features/backup/sim/{continuous.seeds,endings}.test.ts',
+      'test/features/backup/{codec,continuous,continuous-missing,continuous-rivals,continuous-safety,defaults}.test.ts',
+      'test/features/backup/sim/{continuous.seeds,endings,full-bucket}.test.ts',
     ],
   },
   encryption: {

@@ -1,15 +1,18 @@
 import { mapInParallel } from './bucket.ts'
 import type { Base, Catalog, Run } from './catalog.ts'
+import { Chain } from './chain.ts'
 import { readJson } from './content.ts'
 import { nameFileList, nameHeader, nameManifest } from './names.ts'
 
-// The caller makes sure that all runs are its own or its ancestors, and that the last one is its own.
+// The caller makes sure that all runs are its own or its ancestors, so that its own is the last, if the bucket has it.
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 
 /** The number of a day's last short chains that stay, beside its first. */
 const SHORT_CHAINS_KEPT = 3
+
+export const DAMAGED_BASE = 'the last base lacks damaged records'
 
 /** Deletes what no restore can use: unfinished bases, and ended runs that have no base. */
 export async function removeUnfinished(catalog: Catalog, runs: readonly Run[]): Promise<void> {
@@ -20,11 +23,15 @@ export async function removeUnfinished(catalog: Catalog, runs: readonly Run[]): 
   await emptyRuns(catalog, runs, isBaseless)
 }
 
-/** Deletes what a restore to a time after `keepSinceMs` does not need. */
+/**
+ * Deletes what a restore to a time after `keepSinceMs` does not need.
+ * @param aliases the node's files, unless a base has just listed them
+ */
 export async function removeExpired(
   catalog: Catalog,
   runs: readonly Run[],
   keepSinceMs: number,
+  aliases: readonly string[] = [],
 ): Promise<void> {
   const surplus = findSurplus(runs)
   await emptyRuns(catalog, runs, (run) => surplus.has(run) || isBaseless(run))
@@ -41,7 +48,18 @@ export async function removeExpired(
     catalog,
     segments.flatMap(({ name, number }) => (number < oldest.from ? name : [])),
   )
-  await removeFiles(catalog, bases.slice(bases.indexOf(oldest)))
+  await removeFiles(catalog, bases.slice(bases.indexOf(oldest)), aliases)
+}
+
+/** Says why the newest base can't replace the earlier ones; undefined if it can, or if there is none. */
+export async function findReasonToKeep(
+  catalog: Catalog,
+  runs: readonly Run[],
+): Promise<string | undefined> {
+  const base = runs.flatMap(({ bases }) => bases).at(-1)
+  if (base === undefined) return undefined
+  if (base.damaged > 0) return DAMAGED_BASE
+  return new Chain(catalog, runs, { run: base.run, segments: base.until + 1 }).findFault()
 }
 
 function isBaseless({ header, bases, unreadable }: Run): boolean {
@@ -106,8 +124,12 @@ async function removeBases(catalog: Catalog, bases: readonly Base[]): Promise<vo
 }
 
 /** A file that came after a kept base and left before the next is in no list, but is younger than that base. */
-async function removeFiles(catalog: Catalog, kept: readonly Base[]): Promise<void> {
-  const listed = new Set<unknown>()
+async function removeFiles(
+  catalog: Catalog,
+  kept: readonly Base[],
+  ofNode: readonly string[],
+): Promise<void> {
+  const listed = new Set<unknown>(ofNode)
   for (const { name } of kept) {
     const aliases = await readJson(catalog.bucket, nameFileList(name))
     if (!Array.isArray(aliases)) throw new Error(`${nameFileList(name)} is missing or damaged`)

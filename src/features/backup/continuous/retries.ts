@@ -53,10 +53,22 @@ export class Retries {
     }
   }
 
-  /** Makes a bucket whose requests are repeated. A delete is not: its failure must not hold up a backup. */
-  wrap(bucket: Bucket, signal: AbortSignal): Bucket {
+  /**
+   * Makes a bucket whose requests are repeated until they succeed. A delete is not: its failure must not hold up a
+   * backup.
+   * @param putFailed is called after each failed try of an upload
+   */
+  wrap(bucket: Bucket, signal: AbortSignal, putFailed: () => void): Bucket {
+    async function put(name: string, bytes: Uint8Array): Promise<void> {
+      try {
+        await bucket.put(name, bytes)
+      } catch (error) {
+        putFailed()
+        throw error
+      }
+    }
     return {
-      put: (name, bytes) => this.run(signal, () => bucket.put(name, bytes)),
+      put: (name, bytes) => this.run(signal, () => put(name, bytes)),
       get: (name) => this.run(signal, () => bucket.get(name)),
       list: (folder, after) => this.run(signal, () => bucket.list(folder, after)),
       async delete(name) {

@@ -1,6 +1,7 @@
 import { Deferred } from '../../../core/deferred.ts'
 import { type Env, randomId, wallMs } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
+import { serial } from '../../../core/serial.ts'
 import { sleep } from '../../../core/sleep.ts'
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { AttachedFiles } from '../../../store/backup/attached.ts'
@@ -25,7 +26,7 @@ import {
 } from './lineage.ts'
 import { type LastRun, MissingAlarm } from './missing-alarm.ts'
 import * as names from './names.ts'
-import { removeExpired, removeUnfinished } from './retention.ts'
+import { DAMAGED_BASE, findReasonToKeep, removeExpired, removeUnfinished } from './retention.ts'
 import type { Retries } from './retries.ts'
 import { SegmentLog } from './segment-log.ts'
 
@@ -33,6 +34,9 @@ const CHECK_MS = 3_600_000
 
 /** The longest pause. One long timer would miss a suspension of the machine, or a correction of its clock. */
 const WAKE_MS = 60_000
+
+/** The first pause between two tries to make room in a bucket that refuses uploads. */
+const MAKE_ROOM_MS = 5000
 
 /** The most runs that share a base. Each costs a restore and the hourly check some requests. */
 const MAX_CHAIN_RUNS = 50
@@ -106,6 +110,10 @@ export class RunWriter {
   readonly #bucket: Bucket
   readonly #catalog: Catalog
   readonly #announced = new Deferred<void>()
+  /** Runs checks and retention one after another, since a check must not see half of a removal. */
+  readonly #inTurn = serial()
+  #makeRoomFromMs = -Infinity
+  #makeRoomTries = 0
   #ancestors: Header['ancestors'] = {}
   #continues: LogEnd | undefined
   /** The time from which a restore would lack writes, as long as the run has no base. */
@@ -135,8 +143,11 @@ export class RunWriter {
     this.#id = names.createRunId(env, Object.keys(this.#lineage.runs), wallMs(this.#parts.env))
     this.#unprotectedSinceMs = sinceMs
     this.#continues = continues
-    this.#bucket = host.retries.wrap(parts.bucket, this.#abort.signal)
-    this.#catalog = new Catalog(host.retries.wrap(parts.bucket, this.#abortUpkeep.signal))
+    const putFailed = () => void this.#makeRoom()
+    this.#bucket = host.retries.wrap(parts.bucket, this.#abort.signal, putFailed)
+    this.#catalog = new Catalog(
+      host.retries.wrap(parts.bucket, this.#abortUpkeep.signal, putFailed),
+    )
     this.alarm = new MissingAlarm(this.#catalog.bucket)
     this.files = new FileQueue(
       {
@@ -290,12 +301,14 @@ export class RunWriter {
     // Retention relies on this: a file that is not listed below is sent later.
     const startMs = wallMs(this.#parts.env)
     try {
-      const { runs, aliases } = await this.#check()
+      const { runs, aliases } = await this.#inTurn(() => this.#check())
       if (isBaseDue) {
-        await this.#remove(() => removeUnfinished(this.#catalog, runs))
+        await this.#inTurn(() => this.#remove(() => removeUnfinished(this.#catalog, runs)))
         const manifest = await this.#putBase(startMs, aliases)
-        await this.#removeExpired(manifest)
+        await this.#inTurn(() => this.#removeExpired(manifest))
         taking?.resolve(manifest)
+      } else if (this.keptBecause !== undefined) {
+        await this.#inTurn(() => this.#removeWithoutBase())
       }
       this.baseFailure = undefined
       return true
@@ -360,6 +373,7 @@ export class RunWriter {
     }
     await bucket.put(names.nameManifest(name), encodeJson(manifest))
     this.lastBaseMs = startMs
+    this.#makeRoomTries = 0
     this.#unprotectedSinceMs = undefined
     this.#parts.baseStored(manifest)
     this.#host.changed()
@@ -374,13 +388,43 @@ export class RunWriter {
 
   async #removeExpired({ damaged }: Manifest): Promise<void> {
     if (damaged > 0) {
-      this.keptBecause = 'the last base lacks damaged records'
+      this.keptBecause = DAMAGED_BASE
       return
     }
     const runs = await this.#listRuns()
     await this.#remove(() =>
       removeExpired(this.#catalog, runs, wallMs(this.#parts.env) - this.#parts.keepForMs),
     )
+  }
+
+  /** A bucket that refuses an upload may be full. Then no base ends, after which the retention would run. */
+  async #makeRoom(): Promise<void> {
+    const { env } = this.#parts
+    if (env.monotonicMs() < this.#makeRoomFromMs) return
+    this.#makeRoomFromMs = Infinity
+    await this.#inTurn(() => this.#removeWithoutBase()).catch((error: unknown) => {
+      if (!this.#abortUpkeep.signal.aborted) this.keptBecause = messageOf(error)
+    })
+    const pauseMs = backoffSpanMs(this.#makeRoomTries++, MAKE_ROOM_MS, CHECK_MS)
+    this.#makeRoomFromMs = env.monotonicMs() + pauseMs
+  }
+
+  /** Applies the retention although no base has just been stored. One may be under way. */
+  async #removeWithoutBase(): Promise<void> {
+    const { env, files, keepForMs } = this.#parts
+    const catalog = this.#catalog
+    const runs = (await this.#listRuns()).map((run) =>
+      run.id === this.#id ? { ...run, unfinished: [] } : run,
+    )
+    await this.#remove(async () => {
+      await removeUnfinished(catalog, runs)
+      const reason = await findReasonToKeep(catalog, runs)
+      if (reason !== undefined) throw new Error(reason)
+      // The node may rely on the old copy of a file that has returned since the last base.
+      const aliases: string[] = []
+      for await (const file of files.list()) aliases.push(this.#alias(file))
+      await removeExpired(catalog, runs, wallMs(env) - keepForMs, aliases)
+    })
   }
 
   /** Beside a rival, nobody knows yet which data is the right one. */

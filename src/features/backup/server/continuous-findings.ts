@@ -102,6 +102,6 @@ function findKept({ to, keptBecause }: ContinuousStatus): Problem | undefined {
   return {
     urgency: 'later',
     says: `has not removed its old data from ${to}: ${keptBecause}.`,
-    advice: 'Fix that. The node tries again after its next base, as by skerry backup --now.',
+    advice: 'Fix that. The node tries again each hour, and after skerry backup --now.',
   }
 }

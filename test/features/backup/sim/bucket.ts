@@ -36,7 +36,12 @@ export class MemoryBucket implements Bucket {
 /** A bucket behind a network. A request takes effect even if its sender is killed, or its answer is lost. */
 export class RemoteBucket extends MemoryBucket {
   isDown = false
+  refusesDeletes = false
   lossRate = 0
+  /** The share of requests that are refused, without effect. */
+  busyRate = 0
+  /** An upload is refused if the objects would then take more bytes. */
+  quota = Infinity
   /** Says whether a write is acknowledged but not stored. */
   drops: (name: string) => boolean = () => false
   readonly #world: World
@@ -46,15 +51,23 @@ export class RemoteBucket extends MemoryBucket {
     this.#world = world
   }
 
+  get size(): number {
+    return this.objects.values().reduce((sum, { length }) => sum + length, 0)
+  }
+
   connect(process: Process): Bucket {
     const world = this.#world
-    const call = <T>(what: string, work: () => Promise<T>) =>
+    const call = <T>(what: string, work: () => Promise<T>, bytes?: number) =>
       new Promise<T>((resolve, reject) => {
         if (!process.alive) return
         world.at(world.random.within([2, 200]), '', async () => {
           const answer = (settle: () => void) =>
             process.at(world.random.within([2, 200]), '', settle)
-          if (this.isDown) return void answer(() => reject(new Error('503')))
+          const isRefused = this.isDown || (this.refusesDeletes && what.startsWith('delete'))
+          if (isRefused || world.random.chance(this.busyRate))
+            return void answer(() => reject(new Error('503')))
+          if (bytes !== undefined && this.quota < Infinity && this.size + bytes > this.quota)
+            return void answer(() => reject(new Error('the bucket is full')))
           const result = await work()
           if (!what.startsWith('list')) world.note(`${process.name} ${what}`)
           const isLost = world.random.chance(this.lossRate)
@@ -63,7 +76,11 @@ export class RemoteBucket extends MemoryBucket {
       })
     return {
       put: (name, bytes) =>
-        call(`put ${name}`, async () => (this.drops(name) ? undefined : this.put(name, bytes))),
+        call(
+          `put ${name}`,
+          async () => (this.drops(name) ? undefined : this.put(name, bytes)),
+          bytes.length,
+        ),
       get: (name) => call(`get ${name}`, () => this.get(name)),
       list: (folder, after) => call('list', () => this.list(folder, after)),
       delete: (name) => call(`delete ${name}`, () => this.delete(name)),

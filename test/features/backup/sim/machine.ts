@@ -53,6 +53,8 @@ export class Machine {
   engines = createEngines()
   volume = new MemoryVolume()
   mark: Mark = {}
+  /** Takes effect at the next start. */
+  keepForMs = KEEP_FOR_MS
   positions: Record<string, string> = {}
   /** The states after the acknowledged writes of users from which the present data stems. */
   writes: Boundary[] = []
@@ -95,7 +97,7 @@ export class Machine {
         ...{ databases: DATABASES, settings: '', withinMs: 2000, mark: this.mark },
         location: 'bucket',
         ...{ partBytes: 500, maxQueuedBytes: 12_000 },
-        keepForMs: defect === 'keeps too little' ? DAY_MS / 2 : KEEP_FOR_MS,
+        keepForMs: defect === 'keeps too little' ? DAY_MS / 2 : this.keepForMs,
         files: {
           list: () => volume.list(),
           async open(file) {
