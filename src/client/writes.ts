@@ -98,6 +98,8 @@ export interface PendingWrite {
   readonly sentAt?: readonly { readonly run: string; readonly seq: number }[] | undefined
   /** Internal. Set once its call has failed, so that it is held after each refusal, and under any user. */
   readonly hasFailed?: true
+  /** Internal. For a retried call: the timestamps of the writes that were made while its guess was not shown. */
+  readonly independent?: readonly string[] | undefined
   /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */
   readonly stepMs?: number | null
   /** Internal. For each part of the write: the timestamp of the version that the device had, and a number that grows. */

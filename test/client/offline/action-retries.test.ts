@@ -36,6 +36,24 @@ test('a write that builds on a failed and on a refused call is not sent with the
   expect(sync.state.refused.map(({ error }) => error.message)).toEqual(['no', 'no'])
 })
 
+test('a write that was made after a refusal does not share that of the retry', async () => {
+  const refusing: Action<unknown> = { run: (_read, _args, { refuse }) => refuse('no') }
+  const node = await runningNode({ actions: { 'move/*': refusing } })
+  await node.state.set(SEAT, { row: 1 })
+  const device = tablet({ keep })
+  await device.visit(node)
+  await runAction(await device.start(), 'move/*', patching({ row: 2 }), {})
+  await device.visit(node)
+  const client = await device.start()
+  await client.patch(SEAT, { row: 3 })
+  await client.sync.retry()
+  const { sync } = await device.visit(node)
+  expect((await node.state.get(SEAT))?.data).toEqual({ row: 3 })
+  expect(sync.state.refused.map(({ write }) => write.path)).toEqual([
+    expect.stringMatching(/^move/),
+  ])
+})
+
 test('a later write stands above the effects of a call that was retried', async () => {
   const book: Action<unknown> = { run: () => [{ op: 'set', path: SEAT, data: { note: 'new' } }] }
   const pay = patching({ note: 'paid' })

@@ -615,6 +615,7 @@ function listed<T extends { readonly write: PendingWrite }>(kept: T): T {
   const write = { ...asCalled(kept.write) }
   delete write.base
   delete write.hasFailed
+  delete write.independent
   delete write.seen
   delete write.startId
   return { ...kept, write }

@@ -440,6 +440,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     ...(seen && { seen }),
     ...(write.base && { base: write.base }),
     ...(write.sentAt && { sentAt: write.sentAt }),
+    ...(write.independent && { independent: write.independent }),
     ...(write.startId && { startId: write.startId }),
     ...(client && { client }),
     ...(outbox && { outbox }),
