@@ -2,6 +2,7 @@ import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
 import { EVERYTHING, matches } from '../../../core/path.ts'
 import type { Hello } from '../../../core/protocol/greeting.ts'
+import { serial } from '../../../core/serial.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { type Content, contentOf } from '../../files/content.ts'
 import { FileTransport } from '../../files/transport.ts'
@@ -139,6 +140,7 @@ export class DeviceFiles implements LocalFiles {
   readonly #sizes = new Map<string, number>()
   /** The references that could not be stored, as on a full device. Their writes may be delivered by the next try. */
   readonly #unnoted: (readonly ClaimRow[])[] = []
+  readonly #dropInTurn = serial()
   readonly #closing = new AbortController()
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
@@ -508,7 +510,12 @@ export class DeviceFiles implements LocalFiles {
    * Gives up sending the replaced files to which the node has no reference left. Their bytes stay as those of a new
    * file do, in case the user undoes the change.
    */
-  async dropReplaced(): Promise<void> {
+  dropReplaced(): Promise<void> {
+    // Of two rounds at once, the one that finds nothing left to drop could end with a stale count.
+    return this.#dropInTurn(() => this.#dropReplaced())
+  }
+
+  async #dropReplaced(): Promise<void> {
     for (const row of this.#unsent.filter(isReplaced)) {
       const hash = row.file.$file
       await this.#try(`replaced ${hash}`, async (transport) => {
