@@ -99,7 +99,7 @@ describe('a page', () => {
   }
 
   function page(query: string, source: object) {
-    const state = { assertOpen: vi.fn(), get: vi.fn() }
+    const state = { assertOpen: vi.fn(), peek: vi.fn() }
     return apiPage(
       { state, inspector, env: new VirtualEnv(), ...source } as never,
       new URLSearchParams(query),
@@ -170,7 +170,7 @@ describe('a page', () => {
       { kind: 'superseded', keptAt: entry('', 6).created, entry: entry('a/1', 2, '"old"') },
     ]
     const { copies } = (await page('api=copies&path=a/1', {
-      state: { assertOpen: vi.fn(), get: vi.fn(), history: () => ({ versions }) },
+      state: { assertOpen: vi.fn(), peek: vi.fn(), history: () => ({ versions }) },
       store: { history: true, placed: () => ({ seq: 2, from: 'sender', entry: entry('a/1', 6) }) },
       status: () => ({ sync: { peers } }),
       positions: () => behind.map((one) => ({ peer: one.peer, key: 'a/*', position: 1 })),

@@ -96,7 +96,7 @@ test('the excerpt of a long value surrounds a word that its path lacks', async (
 test('a row that is unreadable or was just deleted does not fail its list', async () => {
   const { state, ask } = await sourced()
   for (const path of ['a', 'b']) await state.set(path, '1')
-  const get = vi.spyOn(state, 'get').mockRejectedValueOnce(skerryError('NOT_FOUND', 'a'))
+  const get = vi.spyOn(state, 'peek').mockRejectedValueOnce(skerryError('NOT_FOUND', 'a'))
   get.mockResolvedValueOnce(undefined).mockRejectedValueOnce(new Error('a defect'))
   expect((await ask('api=browse'))['entries']).toEqual([
     { path: 'a', error: 'SKERRY_NOT_FOUND' },

@@ -87,7 +87,14 @@ test('the parser knows each command that a sentence names', async () => {
 
 test('each flag that a sentence names exists, or fails with its upgrade step', async () => {
   const ofSimulator = ['--seed', '--runs', '--scenario', '--trace', '--list']
-  const ofOthers = ['--max-old-space-size', '--format', '--single-transaction', '--clean']
+  const ofOthers = [
+    '--max-old-space-size',
+    '--format',
+    '--single-transaction',
+    '--clean',
+    '--ignore-scripts',
+    '--allow-git',
+  ]
   const own = allBelow(await parser()).flatMap(({ options }) => options.map(({ long }) => long))
   const known = new Set([...own, ...ofSimulator, ...ofOthers])
   // The page on performance names the flags of benchmarks.

@@ -7,6 +7,7 @@ import { syncOptions } from '../../src/server/sync-options.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { containing } from './logbook.ts'
 import { openVolume } from '../support/volume.ts'
+import { OPENS_READ } from '../../src/state/rules/rule.ts'
 
 const store = { watch() {} } as unknown as Store
 const leader = 'office:1'
@@ -71,7 +72,7 @@ test('paths that are opened by an option keep their own filters', () => {
   const read = () => undefined
   const filters = { a: { read }, b: { read } }
   const resolved = resolveOptions({ static: true, open: 'a', openRead: 'b', filters })
-  expect(resolved.filters).toEqual({ a: { open: true, read }, b: { read } })
+  expect(resolved.filters).toEqual({ a: { open: true, read }, b: { [OPENS_READ]: true, read } })
 })
 
 test('flags are parsed to their type', () => {

@@ -6,7 +6,7 @@ import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { ran } from '../../cli/scripted.ts'
 import { containing, logbook } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
-import { statusWith } from './diagnosed.ts'
+import { NO_BACKUP, statusWith } from './diagnosed.ts'
 
 test('a counter is logged when it falls below 0 and listed until it rises, unlike a number that was set', async () => {
   const { logger, lines } = logbook()
@@ -91,13 +91,14 @@ test.each<[sync: object, more: object, lines: string[]]>([
       'node | n at u, Skerry 1',
       'state | ready, up 0 s, data in memory only, 1 change so far',
       'shares | a',
+      NO_BACKUP,
     ],
   ],
   [{}, { belowZero: [{ path: 'p', member: 'm', value: -1 }] }, ['below 0 | p: "m" is -1']],
   [
     {},
     { overruled: Array(6).fill({ path: 'p', writtenMs: 0 }) },
-    ['shares | a', ...Array<string>(5).fill('overruled | p, written 1970-01-01T00:00:00.000Z')],
+    [NO_BACKUP, ...Array<string>(5).fill('overruled | p, written 1970-01-01T00:00:00.000Z')],
   ],
   [
     { clones: [{ peer: 'a', holders: [{ address: 'h', linked: true }, {}] }] },

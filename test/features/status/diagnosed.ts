@@ -27,6 +27,8 @@ const SERVER = { ready: true, disk: 'ok', damagedCount: 0, accessErrors: [], def
 const LINK = { keys: [], unshared: [], refused: NONE, unaccepted: NONE }
 const PEER = { recentLosses: 0, lateMs: 0, withheld: 0, lag: [] }
 
+export const NO_BACKUP = 'backup | no backup; set --backup-to or --backup-dir'
+
 /** Makes the status of a node `n` for the command to print, with nothing in the fields that a test leaves out. */
 export function statusWith(sync: object, more: object = {}) {
   const { links = [] } = sync as Sketch['sync']
@@ -41,6 +43,7 @@ export function statusWith(sync: object, more: object = {}) {
     belowZero: [],
     inDoubt: [],
     deviceConflicts: [],
+    backupState: { isScheduled: false },
     fleet: [{ id: 'n', madeMs: 0, version: '1', peers: [] }],
     ...more,
     sync: {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ran } from '../../cli/scripted.ts'
-import { diagnosed, statusWith } from './diagnosed.ts'
+import { diagnosed, NO_BACKUP, statusWith } from './diagnosed.ts'
 
 const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`
 
@@ -27,7 +27,7 @@ describe('status', () => {
     [
       {},
       { ready: false, durable: true },
-      ['state | not ready, up 1 h 2 min, data on disk, 1 change so far', 'shares | a b'],
+      ['state | not ready, up 1 h 2 min, data on disk, 1 change so far', 'shares | a b', NO_BACKUP],
     ],
     [
       { withheld: 1, conflicts: 2 },
@@ -44,7 +44,7 @@ describe('status', () => {
         deviceConflicts: [{ path: 'd', writtenMs: 1000 }],
       },
       [
-        'shares | a b',
+        NO_BACKUP,
         'app | not updated: p',
         'withheld | 1 version; see skerry withheld',
         'conflicts | 2 versions overruled unseen',
