@@ -5,7 +5,7 @@ import { RECORD } from '../records.ts'
 
 /** The prefix of the metadata records in which `features/files/ledger.ts` stores what a node knows of files. */
 export const FACTS = metadataKey(RECORD.files)
-const READ_FACTS = /^(attachment|claim|wanted)\//
+const READ_FACTS = /^(attachment|claim|partial|upload|wanted)\//
 
 /** Returns the hash of the file that a record is about; undefined for other records. */
 export function parseFactKey(key: string): string | undefined {
@@ -21,23 +21,37 @@ export interface FaultyFile {
   readonly path?: string
 }
 
+interface Claim {
+  readonly file: string
+  readonly path: string
+  readonly owner: string
+}
+
 /** Learns from the records of a store which files its node should have, and compares that with those that are there. */
 export class AttachedFiles {
   readonly #paths = new Map<string, string>()
   readonly #lost: (readonly [file: string, path: string])[] = []
-  readonly #claimed = new Set<string>()
+  readonly #claims: Claim[] = []
+  /** The uploads as `FILE OWNER`, and the idle attachments as `FILE PATH`. Either proves a claim. */
+  readonly #uploads = new Set<string>()
+  readonly #idleAttachments = new Set<string>()
+  /** The files that are arriving, as `FILE OWNER`; only the owner if the hash is not known yet. */
+  readonly #arriving = new Set<string>()
   readonly #isWhole = new Map<string, boolean>()
 
   /** Looks at a record of the store. */
   record(key: string, value: Uint8Array): void {
     if (!key.startsWith(FACTS) || !READ_FACTS.test(key.slice(FACTS.length))) return
-    const { kind, file, path, loss, idleMs } = JSON.parse(
+    const { kind, file, path, owner, by, loss, idleMs } = JSON.parse(
       readText(unpack(value), 'fact'),
     ) as Record<string, string | undefined>
-    // Nothing refers to an idle file, so the node may remove it at any time.
-    if (idleMs !== undefined) return
-    if (kind === 'attachment') this.#paths.set(file!, path!)
-    else if (kind === 'claim') this.#claimed.add(`${file} ${path}`)
+    if (kind === 'upload') this.#uploads.add(`${file} ${owner}`)
+    else if (kind === 'partial') this.#arriving.add(owner === 'whole' ? `${by}` : `${file} ${by}`)
+    else if (idleMs !== undefined) {
+      // Nothing referred to the file at the last collection, so the node may remove it unless there is a new claim.
+      if (kind === 'attachment') this.#idleAttachments.add(`${file} ${path}`)
+    } else if (kind === 'attachment') this.#paths.set(file!, path!)
+    else if (kind === 'claim') this.#claims.push({ file: file!, path: path!, owner: owner! })
     else if (loss === 'known') this.#lost.push([file!, path!])
   }
 
@@ -63,9 +77,21 @@ export class AttachedFiles {
   }
 
   get #expectedPaths(): Map<string, string> {
-    // The writer of a claim has yet to send its file.
-    const lost = this.#lost.filter(([file, path]) => !this.#claimed.has(`${file} ${path}`))
-    return new Map([...lost, ...this.#paths])
+    // The writer of a claim without a proof has yet to send its file.
+    const claimed = new Set(this.#claims.map(({ file, path }) => `${file} ${path}`))
+    const lost = this.#lost.filter(([file, path]) => !claimed.has(`${file} ${path}`))
+    const proven = this.#claims
+      .filter((claim) => this.#isProven(claim))
+      .map(({ file, path }) => [file, path] as const)
+    return new Map([...lost, ...proven, ...this.#paths])
+  }
+
+  /** True if the node has had the file of a claim. A claim is settled only after its write, so a stop may come first. */
+  #isProven({ file, path, owner }: Claim): boolean {
+    if (this.#idleAttachments.has(`${file} ${path}`)) return true
+    // An upload is recorded just before its bytes get their name.
+    const isArriving = this.#arriving.has(`${file} ${owner}`) || this.#arriving.has(owner)
+    return this.#uploads.has(`${file} ${owner}`) && !isArriving
   }
 }
 
