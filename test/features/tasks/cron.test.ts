@@ -42,6 +42,26 @@ test.for([
   expect(await node.runs()).toEqual(expected)
 })
 
+test.for([
+  ['30 2,14 * * *', '2026-03-28T22:00Z', ['03-29T01:00', '03-29T12:30']],
+  ['30 2,14 * * *', '2026-10-24T22:00Z', ['10-25T00:30', '10-25T13:30']],
+  ['30 1-3 * * *', '2026-10-24T22:00Z', ['10-24T23:30', '10-25T00:30', '10-25T02:30']],
+  [
+    '*/30 2 * * *',
+    '2026-10-24T22:00Z',
+    ['10-25T00:00', '10-25T00:30', '10-25T01:00', '10-25T01:30'],
+  ],
+] as const)(
+  'at a change of time, fixed times run once, and intervals follow the clock (%s from %s)',
+  async ([cron, from, expected]) => {
+    const clock = new VirtualEnv()
+    clock.stepClock(Date.parse(from) - Date.parse('2026-01-01'))
+    const node = await openWith({ cron, timeZone: 'Europe/Berlin' }, scratchDir(), clock)
+    for (let step = 0; step < 36; step++) await node.step(30 * MINUTE)
+    expect(await node.runs()).toEqual(expected)
+  },
+)
+
 test('a clock that steps back commits no time again, and one that ran ahead stops nothing', async () => {
   const node = await openWith({ cron: '* * * * *' })
   for (let minute = 0; minute < 5; minute++) await node.step(MINUTE)

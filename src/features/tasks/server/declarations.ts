@@ -19,14 +19,18 @@ async function createSchedule(name: string, task: AnyTask): Promise<Schedule | u
   const { cron, timeZone } = task
   if (cron === undefined) return undefined
   const { Cron } = await import('croner')
-  const options = { mode: '5-part', timezone: timeZone! } as const
+  // By croner's default rule, a list or range of times is an interval, which daylight saving time skips or repeats.
+  const options = { mode: '5-part', timezone: timeZone!, fixedTimeRule: 'no-wildcard' } as const
   if (!Cron.validate('0 0 * * *', options).valid)
     invalid(`${name}.timeZone`, timeZone, 'use a name such as Europe/Berlin')
+  const refuse = (reason: string) =>
+    invalid(`${name}.cron`, cron, `use five fields, such as '0 2 * * *' (${reason})`)
   // With a colon, it would be read as one date.
-  const isValid = !cron.includes(':') && Cron.validate(cron, options).valid
-  const times = isValid ? new Cron(cron, options) : undefined
-  if (!times?.nextRun())
-    invalid(`${name}.cron`, cron, "use five fields of a time that exists, such as '0 2 * * *'")
+  if (cron.includes(':')) refuse('a pattern has no colon')
+  const validation = Cron.validate(cron, options)
+  if (!validation.valid) refuse(validation.message.replace(/^CronPattern: /, ''))
+  const times = new Cron(cron, options)
+  if (!times.nextRun()) refuse('this time never comes')
   return {
     text: `${cron} ${timeZone!}`,
     findNext: (ms) => times.nextRun(new Date(ms))!.getTime(),
