@@ -21,6 +21,12 @@ export interface TaskTry<Path = string> {
   readonly signal: AbortSignal
 }
 
+/** A limit on the tries of a glob: at most `count` begin within any `perMs` milliseconds. */
+export interface TaskRate {
+  readonly count: number
+  readonly perMs: number
+}
+
 interface Definition<Read, Data, Outcome, Writes, Path = string> {
   /** Acts on the outside world, at least once. It throws to be tried again. It may use `server.state`. */
   readonly effect?:
@@ -45,6 +51,8 @@ interface Definition<Read, Data, Outcome, Writes, Path = string> {
   readonly timeoutMs?: number | undefined
   /** The number of tasks of the glob that run at a time. Default 4. */
   readonly concurrency?: number | undefined
+  /** Limits how often tries begin, as in `{ count: 2, perMs: 1000 }`. Waiting for it uses up no try. Default: none. */
+  readonly rate?: TaskRate | undefined
 }
 
 /** A scheduled task with any data and paths. {@link defineTask} makes one whose types are checked. */
@@ -74,6 +82,9 @@ export const DEFAULT_TIMEOUT_MS = 60_000
 export const DEFAULT_CONCURRENCY = 4
 export const FIRST_RETRY_MS = 1000
 export const MAX_RETRY_MS = 3_600_000
+
+/** The most that is taken off a pause at random. More would give tasks up much sooner in a long outage. */
+export const MAX_JITTER_MS = 300_000
 
 /** With these in an index, the node finds the due tasks and counts all others without reading them. */
 export const INDEXED_FIELDS: readonly string[] = ['dueAt', 'tries']

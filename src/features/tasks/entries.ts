@@ -20,6 +20,7 @@ import {
   DEFAULT_ATTEMPTS,
   type DeclaredTask,
   FIRST_RETRY_MS,
+  MAX_JITTER_MS,
   MAX_RETRY_MS,
   type Schedule,
 } from './definition.ts'
@@ -189,7 +190,10 @@ export class TaskEntries {
   #findRetryTime(attempt: number): number | null {
     const { task, schedule } = this.#declared
     const now = this.nowMs
-    const retryAt = now + backoffSpanMs(attempt - 1, FIRST_RETRY_MS, MAX_RETRY_MS)
+    const spanMs = backoffSpanMs(attempt - 1, FIRST_RETRY_MS, MAX_RETRY_MS)
+    // Tasks that have failed together must not retry together, or a provider with a limit refuses most of them again.
+    const jitterMs = Math.floor(this.#parts.env.random() * Math.min(spanMs / 2, MAX_JITTER_MS))
+    const retryAt = now + spanMs - jitterMs
     if (schedule) return Math.min(retryAt, schedule.findNext(now))
     return attempt < (task.attempts ?? DEFAULT_ATTEMPTS) ? retryAt : null
   }

@@ -17,6 +17,7 @@ import {
 import { TaskInDoubt } from './doubt.ts'
 import { endWithRun } from './ending.ts'
 import { type RecordedTry, TaskEntries } from './entries.ts'
+import { RateWindow } from './rate-window.ts'
 import type { UnbookedTask } from './status.ts'
 
 /** The longest time between two looks at the clock, which may jump, and at the pause, which may end. */
@@ -46,6 +47,7 @@ export class TaskRunner {
   readonly #parts: StateParts
   readonly #entries: TaskEntries
   readonly #log: TaskLog
+  readonly #rate: RateWindow | undefined
   /** The outcomes of effects whose task has yet to end, by key. */
   readonly #outcomes = new Map<string, unknown>()
   readonly #inOrder = serial()
@@ -59,6 +61,7 @@ export class TaskRunner {
     this.#parts = parts
     this.#entries = new TaskEntries(parts, declared)
     this.#log = log
+    this.#rate = declared.task.rate && new RateWindow(declared.task.rate)
   }
 
   activate(): void {
@@ -92,7 +95,7 @@ export class TaskRunner {
     })
   }
 
-  /** Begins the tasks that are due, as far as `concurrency` allows. */
+  /** Begins the tasks that are due, as far as `concurrency` and `rate` allow. */
   beginDue(): Promise<void> {
     return (this.#queuedPass ??= this.#inOrder(async () => {
       this.#queuedPass = undefined
@@ -112,19 +115,22 @@ export class TaskRunner {
     return this.#parts.pause?.cause !== undefined
   }
 
-  /** Resolves to the time until the next task is due. */
+  /** Resolves to the time until the next task may begin. */
   async #pass(): Promise<number> {
     const { task, schedule } = this.declared
     const concurrency = task.concurrency ?? DEFAULT_CONCURRENCY
     if (this.running.size >= concurrency) return Infinity
     // A time that is computed from such a clock is no valid `dueAt`.
     if (this.#entries.nowMs < MIN_DUE_MS) throw new Error("the node's clock is not set")
+    const rateWaitMs = this.#rate?.findWaitMs(this.#entries.nowMs) ?? 0
+    if (rateWaitMs > 0) return rateWaitMs
     if (schedule) await this.#entries.keepScheduled(schedule)
     const soonest = (await this.#entries.listSoonest(concurrency + 1))
       .filter(({ path }) => !this.running.has(path))
       .map(({ path, data }) => ({ path, dueAt: readTask(data).dueAt! }))
     const { nowMs } = this.#entries
-    const room = this.#isActive ? concurrency - this.running.size : 0
+    const rateRoom = this.#rate?.countRoom(nowMs) ?? Infinity
+    const room = this.#isActive ? Math.min(concurrency - this.running.size, rateRoom) : 0
     const due = soonest.filter(({ dueAt }) => dueAt <= nowMs).slice(0, room)
     // The tries share a commit. The next pass must see each of them, also if one has failed.
     const beginnings = due.map(({ path }) => this.#begin(path))
@@ -137,6 +143,8 @@ export class TaskRunner {
     const recorded = await this.#entries.recordTry(path)
     if (recorded === undefined) return
     this.begun++
+    // The time is taken after the commit, so that a slow one does not bring two windows' effects together.
+    this.#rate?.add(this.#entries.nowMs)
     const stop = new AbortController()
     const { scope } = this.#parts.functions.transactions
     const done = scope

@@ -82,7 +82,7 @@ export class Scheduler {
   }
 
   /**
-   * Resolves once no task is due or running, also none that other tasks have set.
+   * Resolves once no task is running or can begin, also none that other tasks have set.
    * @throws SKERRY_ACTIONS_PAUSED, and the errors of the store
    */
   async runDue(): Promise<void> {
@@ -152,7 +152,9 @@ export class Scheduler {
     for (const runner of this.#runners)
       surveys.push(await surveyTasks(this.#parts, runner, circumstances))
     this.#surveyMs = env.monotonicMs() - startMs
-    const findings = surveys.flatMap((each) => diagnoseTasks(each, circumstances))
+    const findings = this.#runners.flatMap(({ declared }, at) =>
+      diagnoseTasks(declared, surveys[at]!, circumstances),
+    )
     for (const { declared } of this.#runners) {
       const missingMs = await this.#measureAbsence(declared)
       findings.push(...diagnoseMissing(declared, missingMs, circumstances))

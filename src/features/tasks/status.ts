@@ -78,7 +78,11 @@ const adviseOnNode = (runsOn: string) =>
 
 export const nameTasks = (count: number) => counted(count, 'scheduled task')
 
-export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances): Finding[] {
+export function diagnoseTasks(
+  { task }: DeclaredTask,
+  survey: TaskSurvey,
+  circumstances: Circumstances,
+): Finding[] {
   const { pattern, runsOn, due, dueSince = Infinity } = survey
   const { node, nowMs, isPaused } = circumstances
   const about = { kind: 'tasks', node, paths: [pattern], command: 'skerry task list' } as const
@@ -95,12 +99,18 @@ export function diagnoseTasks(survey: TaskSurvey, circumstances: Circumstances):
     if (due + survey.retrying === 0) return []
     return [{ ...about, urgency: 'later', says, advice: DELETE_FIRST, command }]
   }
-  const problems = describeFailures(survey, nowMs)
-  if (lateMs > LATE_MS) {
-    const advice = `${NOT_BEGUN} If they are only slow, raise 'concurrency'.`
-    problems.push({ says: overdue, advice })
-  }
-  return problems.map((problem) => ({ ...about, urgency: 'now', ...problem }))
+  const findings = describeFailures(survey, nowMs).map((problem): Finding => ({
+    ...about,
+    urgency: 'now',
+    ...problem,
+  }))
+  if (lateMs <= LATE_MS) return findings
+  // A backlog is what a rate is declared for.
+  const urgency = task.rate ? 'later' : 'now'
+  const advice = task.rate
+    ? `Their 'rate' allows ${task.rate.count} in ${task.rate.perMs} ms. If their number does not fall, raise it or 'concurrency', and look for errors in the log.`
+    : `${NOT_BEGUN} If they are only slow, raise 'concurrency'.`
+  return [...findings, { ...about, urgency, says: overdue, advice }]
 }
 
 /** Reports a recurring task that no server has set. It is never due, so nothing else would show that it does not run. */

@@ -61,7 +61,12 @@ test('a failure is retried under one key after doubling pauses, and given up aft
     await node.step(task!.dueAt - node.now())
   }
   const doubling = Array.from({ length: 12 }, (_, at) => 2 ** at)
-  expect(pauses).toEqual([...doubling, ...Array<number>(7).fill(3600)])
+  const spans = [...doubling, ...Array<number>(7).fill(3600)]
+  expect(pauses).toHaveLength(spans.length)
+  for (const [at, span] of spans.entries()) {
+    expect(pauses[at]).toBeLessThanOrEqual(span)
+    expect(pauses[at]).toBeGreaterThan(Math.max(span / 2, span - 300))
+  }
   expect(mail.keys().size).toBe(1)
   expect(new Set(mail.tries.map(({ dueAt }) => dueAt)).size).toBe(1)
   expect(await node.dataAt('mails/1')).toMatchObject({ dueAt: null, tries: 20 })
@@ -269,7 +274,9 @@ test('a try is aborted at its time limit, and its late outcome spares the next e
   node.clock.advance(5000)
   expect(slow.signal.aborted).toBe(true)
   await node.step(0)
-  expect(await node.dataAt('charges/1')).toMatchObject({ dueAt: node.now() + 1000, tries: 1 })
+  const postponed = await node.dataAt('charges/1')
+  expect(postponed).toMatchObject({ tries: 1 })
+  expect(postponed!.dueAt).toBeGreaterThan(node.now() + 500)
   slow.resolve('late')
   await node.step(1000)
   expect(tries).toHaveLength(1)

@@ -11,11 +11,16 @@ import {
   whole,
 } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
-import type { AnyTask, Tasks } from '../definition.ts'
+import type { AnyTask, TaskRate, Tasks } from '../definition.ts'
 
 const DAY_MS = 86_400_000
 
 const callback = value<unknown>('a function', (given) => typeof given === 'function')
+
+const rate = object<TaskRate>(
+  { count: whole('<count>', 1, 10_000), perMs: whole('<ms>', 1, DAY_MS) },
+  ['count', 'perMs'],
+)
 
 const task = object<AnyTask>(
   {
@@ -27,6 +32,7 @@ const task = object<AnyTask>(
     attempts: whole('<count>', 1, 10_000),
     timeoutMs: whole('<ms>', 1, DAY_MS),
     concurrency: whole('<count>', 1, 1000),
+    rate,
   },
   [],
 )
@@ -43,8 +49,10 @@ function readTask(name: string, pattern: string, given: AnyTask): AnyTask {
   }
   if (isGlob(pattern)) refuse("with 'cron', name it by a path such as 'jobs/nightly'")
   if (timeZone === undefined) refuse("'cron' needs a 'timeZone', such as Europe/Berlin or UTC")
-  if ((attempts ?? concurrency) !== undefined)
-    refuse("with 'cron', leave out 'attempts' and 'concurrency': it runs alone, until it succeeds")
+  if ((attempts ?? concurrency ?? read.rate) !== undefined)
+    refuse(
+      "with 'cron', leave out 'attempts', 'concurrency' and 'rate': it runs alone, until it succeeds",
+    )
   return read
 }
 
