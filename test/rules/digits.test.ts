@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { mayRound } from '../../src/state/rules/exact.ts'
 import { runningNode } from '../server/running.ts'
 import { Caller } from './caller.ts'
 import { openWay, VALUE_WAYS } from './values.ts'
@@ -18,6 +19,12 @@ test.each(VALUE_WAYS)('a form that the %s saves keeps its long ids', async (way)
   expect(stored(path)).toBe(ORDER.replace('[', '[{"id":1},'))
   await write({ op: 'set', path, data: { payment: 2 ** 60 } })
   expect(stored(path)).toBe(JSON.stringify({ payment: 2 ** 60 }))
+})
+
+test('only numbers that parsing changes make a write compare its data with the stored one', () => {
+  expect(mayRound(JSON.stringify([0.1 + 0.2, -1 / 3, 2 ** 60]))).toBe(false)
+  for (const number of ['9007199254740993', '99999999999999.99', '1.2345678901234567e30'])
+    expect(mayRound(`[${1 / 3},${number}]`), number).toBe(true)
 })
 
 test('REST and state.text store the number that they are sent', async () => {

@@ -14,6 +14,9 @@ const INDEX = /^(0|[1-9]\d{0,9})$/
 /** Matches each number that parsing may round. */
 const MANY_DIGITS = /[\d.]{16}/
 
+/** Matches those numbers whole. One with an exponent ends at its `e`, and so never prints alike. */
+const LONG_NUMBERS = /[\d.]{16,}[eE]?/g
+
 /**
  * Prints a filter's result as JSON. Unchanged parts keep their original text, so that numbers keep their exact digits.
  * @param text the filter's input, valid JSON
@@ -25,9 +28,10 @@ export function printLike(text: string, value: unknown): string {
   return after
 }
 
-/** False if parsing changes no digit of this JSON. */
+/** False if parsing changes no digit of this JSON, as with the long fractions that JavaScript has printed. */
 export function mayRound(json: string): boolean {
-  return MANY_DIGITS.test(json)
+  if (!MANY_DIGITS.test(json)) return false
+  return json.matchAll(LONG_NUMBERS).some(([digits]) => `${Number(digits)}` !== digits)
 }
 
 /** Returns the JSON `written` with the stored digits of each number that it repeats as JavaScript rounds it. */
