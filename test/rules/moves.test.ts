@@ -11,6 +11,7 @@ const filters: Record<string, Filter> = {
   'tasks/*': { read },
   'archive/*': { read },
   'drafts/*': { read: (_path, entry) => ('isDraft' in entry.data ? undefined : entry) },
+  'flagged/*': { read: () => ({ data: { title: 'Logo', hasCost: true } }) },
   'doubled/*': { read: (_path, entry) => ({ data: { ...entry.data, twice: true } }) },
 }
 
@@ -54,6 +55,47 @@ describe.each(VALUE_WAYS)('a move by the %s', (way) => {
     expect(await list('tasks/*')).toHaveLength(2)
     expect(await list('public/*')).toEqual([])
   })
+
+  test('takes them onto a stored entry, unless it is unclear whose values stay', async () => {
+    const { node, write, list } = await open(way, ['Logo', 'Site', 'Flyer'])
+    await node.state.set('archive/1', { title: 'Old logo', cost: 9 })
+    await write(set('archive/1'), remove('tasks/1'))
+    expect(await list('archive/*')).toEqual([{ ...LOGO, cost: 1 }])
+    const merging = write(set('tasks/2', { title: 'Flyer' }), remove('tasks/3'))
+    await expect(merging).rejects.toThrow('the entry it would replace')
+  })
+})
+
+test('a batch that deletes one entry and edits another moves nothing', async () => {
+  const { node, write, list } = await open('state', ['Logo', 'Flyer', 'Site', 'Site'])
+  await write(remove('tasks/4'), set('tasks/3', { title: 'Site' }))
+  expect(node.store.readNow('tasks/3')!.data).toBe('{"title":"Site","cost":3}')
+  await node.state.set('public/1', { title: 'Old logo' })
+  await node.state.set('archive/2', { title: 'Site', cost: 9 })
+  await write(remove('tasks/1'), set('public/1'))
+  await write(remove('tasks/2'), set('archive/2', { title: 'Old site' }))
+  expect(await list('public/*')).toEqual([LOGO])
+  expect(await list('archive/*')).toEqual([{ title: 'Old site', cost: 9 }])
+})
+
+test('renumbered entries never get the hidden fields of their new ids', async () => {
+  const { write } = await open('state', ['Logo', 'Flyer'])
+  const renumbered = [set('tasks/2'), set('tasks/3', { title: 'Flyer' })]
+  await expect(write(remove('tasks/*'), ...renumbered)).rejects.toThrow("can't tell which")
+})
+
+test('a move need not copy a field that the read filter computes', async () => {
+  const { node, write, list } = await open('state', [])
+  await node.state.set('flagged/1', { ...LOGO, cost: 4 })
+  await write(remove('flagged/1'), set('archive/1'))
+  expect(await list('archive/*')).toEqual([{ ...LOGO, cost: 4 }])
+})
+
+test('an entry that shows no field is not moved to any entry with its id', async () => {
+  const { node, write, list } = await open('state', [])
+  await node.state.set('tasks/ada', { cost: 4 })
+  await write(remove('tasks/ada'), set('public/ada'))
+  expect(await list('public/*')).toEqual([LOGO])
 })
 
 test.each(['state', 'client', 'offline client'] as const)(
@@ -99,6 +141,9 @@ test('a batch that loses nothing is no move to refuse', async () => {
     set('archive/3', { title: 'Site' }),
     set('log/a', { title: 'Site' }),
   )
+  await node.state.set('tasks/4', { title: 'Card', cost: 4 })
+  await write(remove('tasks/4'), set('open/4', { title: 'Card', cost: null }))
+  expect(await list('open/*')).toEqual([{ title: 'Card', cost: null }])
   await write(remove('doubled/1'), set('copies/1', { ...LOGO, twice: true }))
   expect(await list('public/*')).toEqual([{ deleted: 'Logo' }, { title: 'Flyer', cost: 5 }])
   expect(await list('log/*')).toEqual([{ title: 'Site' }])

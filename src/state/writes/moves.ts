@@ -33,6 +33,8 @@ interface Candidate {
   readonly creation: Creation
   /** The index of the match in {@link MATCHES}. */
   readonly rank: number
+  /** True if the creation has the values of all shown fields. */
+  readonly hasValues: boolean
 }
 
 /** The ways in which a creation can resemble a source, the most certain first. */
@@ -82,10 +84,10 @@ export class Moves {
     const isNew = ({ path }: Creation) =>
       path.endsWith('*') || this.#deleted.has(path) || commit.read(path) === undefined
     const created = new Set(this.#creations.filter(isNew))
-    let open = sources
-      .flatMap((source) => this.#findCandidates(source))
-      .filter(({ creation }) => created.has(creation))
-    for (const rank of MATCHES.keys()) open = this.#pairUnique(open, rank)
+    const candidates = sources.flatMap((source) => this.#findCandidates(source))
+    const open = this.#pair(candidates.filter(({ creation }) => created.has(creation)))
+    // The id alone does not tell a move onto a stored entry from an edit of that entry.
+    this.#pair(candidates.filter(({ creation, hasValues }) => hasValues && !created.has(creation)))
     const hiding = new Set(
       sources.filter(({ stored, shown }) => hasHiddenParts(stored.data!, shown)),
     )
@@ -105,14 +107,33 @@ export class Moves {
     throw skerryError('FILTER_REFUSED', 'read', doubted.stored.path, why)
   }
 
-  /** Pairs each source and creation that have only each other up to a rank. Returns the candidates that are left. */
-  #pairUnique(candidates: readonly Candidate[], rank: number): Candidate[] {
-    const good = candidates.filter((candidate) => candidate.rank <= rank)
+  /** Pairs the candidates, the most certain first. Returns those that are left. */
+  #pair(candidates: readonly Candidate[]): Candidate[] {
+    let open = this.#withoutPaired(candidates)
+    for (const rank of MATCHES.keys()) {
+      this.#pairUnique(open, rank)
+      open = this.#withoutPaired(open)
+    }
+    return open
+  }
+
+  /** Pairs each source and creation that have only each other up to a rank. */
+  #pairUnique(candidates: readonly Candidate[], rank: number): void {
+    // If entries are renumbered, a creation has the id of one source and the values of another.
+    const copies = new Set(
+      candidates.filter((each) => MATCHES[each.rank] === 'values').map(({ creation }) => creation),
+    )
+    const good = candidates.filter(
+      (each) => each.rank <= rank && !(MATCHES[rank] === 'id' && copies.has(each.creation)),
+    )
     const counts = new Map<Source | Creation, number>()
     for (const { source, creation } of good)
       for (const side of [source, creation]) counts.set(side, (counts.get(side) ?? 0) + 1)
     for (const { source, creation } of good)
       if (counts.get(source) === 1 && counts.get(creation) === 1) this.#paired.set(creation, source)
+  }
+
+  #withoutPaired(candidates: readonly Candidate[]): Candidate[] {
     const moved = new Set(this.#paired.values())
     return candidates.filter(
       ({ source, creation }) => !moved.has(source) && !this.#paired.has(creation),
@@ -146,7 +167,8 @@ class CreationIndex {
   }
 
   findCandidates(source: Source): Candidate[] {
-    const shown = [...printFields(source.shown)]
+    const all = printFields(source.shown)
+    const shown = withoutComputed(all, source)
     const namesakes = new Set(this.#byId.get(lastSegment(source.stored.path)))
     const [rarest = []] = shown
       .map(([, field]) => this.#byField.get(field) ?? [])
@@ -156,11 +178,21 @@ class CreationIndex {
       const hasValues = shown.every(([name, field]) => fields.get(name) === field)
       const hasId = namesakes.has(creation) && shown.every(([name]) => fields.has(name))
       if (!hasValues && !hasId) return []
-      const byValues = fields.size === shown.length ? 'values' : 'values and more fields'
+      const hasMore = fields.keys().some((name) => !all.has(name))
+      // Any entry has all fields of one that shows none.
+      if (hasMore && shown.length === 0) return []
+      const byValues = hasMore ? 'values and more fields' : 'values'
       const match = hasId ? (hasValues ? 'id and values' : 'id') : byValues
-      return { source, creation, rank: MATCHES.indexOf(match) }
+      return { source, creation, rank: MATCHES.indexOf(match), hasValues }
     })
   }
+}
+
+/** Leaves out the fields that read filters add, which a move need not copy, unless they show no others. */
+function withoutComputed(fields: Map<string, string>, { stored, shown }: Source) {
+  const names = stored.data === shown ? fields : printFields(stored.data!)
+  const own = [...fields].filter(([name]) => names.has(name))
+  return own.length > 0 ? own : [...fields]
 }
 
 /** Prints each field with its name, whatever the order within it. Other data than an object counts as one field. */
