@@ -87,6 +87,8 @@ export class Client {
   /** The number and name of the latest call of `signIn` that has succeeded. */
   #lastSignIn: [call: number, name?: string] = [0]
   #hello: Hello | undefined
+  /** `unsynced` of the last greeting, or of a later notice. */
+  #unsynced: Hello['unsynced']
   #hasTriedConnecting = false
   #hasUserHandles = false
   #closed = false
@@ -142,6 +144,7 @@ export class Client {
         resubscribe: (shared) => this.#resubscribe(shared),
         follow: (fields, listener) => this.#follow(fields, listener),
         isConnected: () => this.#hello !== undefined,
+        unsynced: () => this.#unsynced,
         isReauthenticating: () => this.#connection.isReauthenticating,
         isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
         read: (fields) => this.#ask(identity.current!, fields),
@@ -719,6 +722,7 @@ export class Client {
 
   async #opened(hello: Hello): Promise<void> {
     this.#hello = hello
+    this.#unsynced = hello.unsynced
     this.#hasTriedConnecting = true
     const { principal, leader } = hello
     this.#identity.greeted(hello.node, principal)
@@ -792,6 +796,9 @@ export class Client {
     const leader = id === 0 ? fields.get('leader') : undefined
     if (leader !== undefined) {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })
+    } else if (fields.has('unsynced')) {
+      this.#unsynced = JSON.parse(fields.get('unsynced')!) as string[]
+      this.#offline?.nodeSynced()
     } else if (fields.has('clock')) this.#offline?.clockStepped()
     else if (this.#followers.has(id)) this.#followers.get(id)!(fields)
     else if (shared === undefined) this.#requests.answer(id, fields)

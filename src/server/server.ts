@@ -516,6 +516,7 @@ export class Server {
         this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
       joinRoom: this.#builtIn.find((one) => one.joinRoom)?.joinRoom,
       leader: () => standingOf(this.#links.sync.status()),
+      unsynced: () => this.#firstSync.patterns,
       isAlone: () => isAlone(this.#links.sync.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,

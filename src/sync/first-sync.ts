@@ -75,6 +75,11 @@ export class FirstSync {
     this.#cancelPoll?.()
   }
 
+  /** The patterns that this node receives from leaders with which it has never synced. */
+  get patterns(): string[] {
+    return this.#awaited.flatMap(({ received }) => received)
+  }
+
   /** True if the entry at `path` may still come from a leader with which this node has never synced. */
   awaits(path: string): boolean {
     return this.#awaited.some(({ received }) => received.some((key) => matches(key, path)))

@@ -118,6 +118,33 @@ test('a device that keeps a list follows its deletes at a new follower', async (
   expect(await till.list('sales/*')).toEqual([])
 })
 
+test('a device takes no entry for missing by a list from before the first sync, also after a reload', async () => {
+  const { line, shop } = await unlinkedShop()
+  const toShop = await lineTo(shop)
+  const options = { offline: true, directory: scratchDir(), keep: ['settings', 'rates/*'] }
+  const first = connected(toShop.url, options)
+  await first.sync.caughtUp()
+  expect(await first.list('teams/*')).toEqual([])
+  for (const path of ['settings', 'rates/vat'])
+    await expect(first.get(path), path).rejects.toMatchObject({ code: NOT_SYNCED })
+  await first.close()
+  toShop.cut()
+  const till = connected(toShop.url, options)
+  for (const path of ['settings', 'rates/vat', 'teams/design'])
+    await expect(till.get(path), path).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect(await till.list('rates/*')).toEqual([])
+  toShop.heal()
+  await untilOnline(till)
+  await till.sync.caughtUp()
+  line.heal()
+  await untilSynced(shop)
+  await till.sync.caughtUp()
+  toShop.cut()
+  await untilOnline(till, false)
+  expect(await till.get('rates/vat')).toBeNull()
+  expect((await till.get('settings'))?.data).toEqual({ vat: 25 })
+})
+
 test('a hidden entry gets the error of a missing one', async () => {
   const rights = [{ verbs: ['read'], paths: ['wages/*'], where: { of: '{sub}' } }]
   const shop = await runningNode({ leader: NOWHERE, tokenFile: await tokenFileOf({ ada: rights }) })

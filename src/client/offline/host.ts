@@ -45,6 +45,8 @@ export interface OfflineHost extends Requester {
   follow(fields: string, listener: (fields: ReadonlyMap<string, string>) => void): () => void
   readonly route: Route
   isConnected(): boolean
+  /** Lists the patterns where the connected node can't tell yet whether an entry is missing. */
+  unsynced?(): readonly string[] | undefined
   /** True while the client connects anew because its permissions may have changed. */
   isReauthenticating?(): boolean
   /** True if there is no connection, and the first try to get one is over. */

@@ -102,6 +102,11 @@ export class Offline {
     this.#device?.clockStepped()
   }
 
+  /** Compares the kept lists again, since the node now knows which of their entries are missing. */
+  nodeSynced(): void {
+    this.#device?.latest?.replica.compareKept()
+  }
+
   lost(): void {
     this.#greeting = undefined
     this.#device?.disconnect()

@@ -39,6 +39,8 @@ export interface Hello {
   readonly conditional?: readonly string[]
   /** True if the node knows no other node, from which entries could yet arrive. */
   readonly alone?: boolean
+  /** The paths and globs among `rights` where a new follower can't tell yet whether an entry is missing. */
+  readonly unsynced?: readonly string[]
   /** True if the node serves `recover`, and keeps its data through a restart. */
   readonly recovers?: boolean
   /** The position of such a node, if it is alone. */
@@ -84,6 +86,11 @@ export function helloIn(message: string): Hello | undefined {
  */
 export function leaderNotice(leader: string | undefined): string {
   return `{"leader":${leader ?? null}}`
+}
+
+/** Replaces `unsynced` of the greeting, once the first sync with a leader has ended. */
+export function unsyncedNotice(unsynced: readonly string[]): string {
+  return JSON.stringify({ unsynced })
 }
 
 /**

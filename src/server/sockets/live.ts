@@ -1,16 +1,19 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { isDeepStrictEqual } from 'node:util'
 import type { WebSocket } from 'ws'
 import { DeviceClock, STEP_CHECK_MS } from '../../core/clock-step.ts'
 import type { Connection } from '../../core/commitment.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
+import { sharedKeys } from '../../core/path.ts'
 import {
   CLOCK_NOTICE,
   type Greeting,
   greetingJson,
   leaderNotice,
   RECEIVING_NOTICE,
+  unsyncedNotice,
 } from '../../core/protocol/greeting.ts'
 import { meaningsOf } from '../../core/protocol/ping-parser.ts'
 import type { NodePosition } from '../../core/protocol/recovery.ts'
@@ -102,6 +105,8 @@ export interface LiveContext {
   readonly operation: (op: string) => SocketOperation | undefined
   readonly joinRoom?: JoinRoom | undefined
   readonly leader: () => LeaderStanding | undefined
+  /** Lists the patterns whose first sync has not ended. */
+  readonly unsynced: () => readonly string[]
   /** True if the node knows of no other node. */
   readonly isAlone: () => boolean
   /** Counts a request against the rate limit, and rejects if that is exceeded. Returns undefined without a limit. */
@@ -162,6 +167,8 @@ class LiveSocket {
   readonly #connection: Connection
   /** The status of replication from this node's leader, as last sent to this client in JSON. */
   #sentLeader: string | undefined
+  /** The patterns that this client was last told to be before their first sync. */
+  #sentUnsynced: readonly string[] = []
   /** One callback per buffered response, to free the memory reserved for that response. */
   readonly #releases: (() => void)[] = []
   /** A lock that lets this socket build only one large response at a time, to bound memory. */
@@ -220,15 +227,26 @@ class LiveSocket {
   }
 
   sendLeaderState(leader: string | undefined): void {
+    this.#sendUnsynced()
     if (leader === this.#sentLeader) return
     this.#sentLeader = leader
     this.#send(0, leaderNotice(leader))
+  }
+
+  #sendUnsynced(): void {
+    if (this.#sentUnsynced.length === 0) return
+    const unsynced = sharedKeys(this.#sentUnsynced, this.#context.unsynced())
+    if (isDeepStrictEqual(unsynced, this.#sentUnsynced)) return
+    this.#sentUnsynced = unsynced
+    this.#send(0, unsyncedNotice(unsynced))
   }
 
   #greet(alone: boolean, position: NodePosition | undefined): void {
     const { store, options } = this.#context
     const { nodeId: node, epoch } = store
     const { name, authenticated, roles } = this.#peer.principal
+    const permissions = greetedPermissions(this.#peer.principal)
+    const unsynced = sharedKeys(this.#context.unsynced(), permissions.rights.read)
     const hello = {
       node,
       epoch,
@@ -239,15 +257,18 @@ class LiveSocket {
       alone,
       ...(store.durable && { recovers: true, position }),
       ...(position && { seals: true }),
-      ...greetedPermissions(this.#peer.principal),
+      ...permissions,
+      ...(unsynced.length > 0 && { unsynced }),
       leader: this.#context.leader(),
     } satisfies Greeting
     this.#sentLeader = JSON.stringify(hello.leader)
+    this.#sentUnsynced = unsynced
     this.#send(0, greetingJson(hello, store.time()))
   }
 
   /** Starts queued requests in order, until the socket has used its turn, or too much is in flight or unsent. */
   #begin(): void {
+    this.#sendUnsynced()
     while (this.#inbox.waiting.length > 0 && !this.#isFull) {
       const [request, done] = this.#inbox.waiting.shift()!
       if (costOfAllInTurn === 0) void turnEnd().then(() => (costOfAllInTurn = 0))

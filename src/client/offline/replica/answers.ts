@@ -41,6 +41,12 @@ export class Answers {
     return this.#answer(selector, (accepts) => this.#search(selector, accepts))
   }
 
+  /** True for a path that is not known to have an entry or to lack one. A watch may show it as missing, but no `get`. */
+  isUnknown(selector: Selector): boolean {
+    const { target } = selector
+    return !isGlob(target) && !this.#overlay.get(target) && !this.#table.hasReadPath(selector)
+  }
+
   /** Updates an answer after changes at `paths`. Searches the table only if entries may move up into a limit. */
   update(selector: Selector, before: Answer, paths: ReadonlySet<string>): Answer {
     const changed = [...paths].filter((path) => !isGlob(path) && selector.matches(path))

@@ -77,8 +77,9 @@ export class EarlyAnswers {
       const overlay = new Overlay(table, this.#translator)
       if (!(await this.tableAt(paths, acknowledged, table))) return undefined
       overlay.change({ all: writes.filter(({ path }) => isGlob(path) || paths.includes(path)) })
-      const { versions, complete } = new Answers(table, overlay).find(selector)
-      return complete ? versions : undefined
+      const answers = new Answers(table, overlay)
+      const { versions, complete } = answers.find(selector)
+      return complete && !answers.isUnknown(selector) ? versions : undefined
     }
     if (!isGlob(target)) return findAmong([target])
     // Stored indexes have the values from before a migration.

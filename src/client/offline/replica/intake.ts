@@ -28,6 +28,7 @@ export interface IntakeHost extends Requester {
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
   readonly positions: Positions
+  unsynced?(): readonly string[] | undefined
   observe(timestamp: bigint): void
   changed(isStep?: boolean): void
   /** Called when a node that was behind has received an entry. */
@@ -130,6 +131,7 @@ export class Intake {
       .filter((stored) => !listed.has(stored.path) && selector.accepts(stored, last))
       .map(({ path }) => path)
     const isWatch = askedAtMs === undefined
+    const unsynced = this.#host.unsynced?.()
     if (!isWatch) for (const path of missing) this.#ahead.delete(path)
     return this.take({
       ...{ versions, missing },
@@ -139,7 +141,7 @@ export class Intake {
       needsDigits: isWatch ? (each) => isGlob(target) && selector.mayMisplace(each) : undefined,
       taken: () => {
         const stored = last && this.#table.get(last.path)
-        this.#table.cover(selector, rankOf(stored) === rankOf(last) ? stored : last)
+        this.#table.cover(selector, rankOf(stored) === rankOf(last) ? stored : last, unsynced)
         taken?.()
       },
     })

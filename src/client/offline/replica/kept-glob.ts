@@ -20,7 +20,7 @@ import { compare } from '../node-requests.ts'
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
 
-interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
+interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow' | 'unsynced'> {
   readonly trees: KeptTrees
   /** Evicts the entries at these paths, unless the device still needs them. */
   release(paths: readonly string[]): void
@@ -156,8 +156,10 @@ export class KeptGlob {
     const selector = this.#selector
     this.#isDue = false
     this.#isComparing = true
+    // The node's first sync may end during the comparison.
+    const unsynced = this.#host.unsynced?.()
     if (!(await this.#compare(selector))) return this.#retry()
-    await this.#takeChanges(() => this.#table.cover(selector))
+    await this.#takeChanges(() => this.#table.cover(selector, undefined, unsynced))
     this.total = this.loaded
     this.isLive = this.#hasSnapshot
     this.#isComparing = false

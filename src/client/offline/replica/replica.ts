@@ -309,9 +309,14 @@ export class Replica {
     return this.#store.save().catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Compares the synced globs with the node again. */
-  async refresh(): Promise<void> {
+  /** Begins to compare the synced globs with the node again. */
+  compareKept(): void {
     for (const kept of this.#kept) void kept.refresh()
+  }
+
+  /** Compares the synced globs with the node again, and checks the entries at which it was behind. */
+  async refresh(): Promise<void> {
+    this.compareKept()
     await this.#intake?.check()
     await this.#revalidated
   }
@@ -377,6 +382,8 @@ export class Replica {
   /** Like {@link Replica.find}, but undefined if the device has too little to show. */
   answer(target: string, isLastResort: boolean): Found<Entry> | undefined {
     const found = this.find(target)
+    if (found.length === 0 && this.#answers.isUnknown(new Selector(target, this.#table)))
+      return undefined
     const mustShow = ({ pending }: Entry) => isLastResort || (pending && !this.#host.isConnected())
     return found.complete || found.some(mustShow) ? found : undefined
   }

@@ -1,4 +1,4 @@
-import { EVERYTHING, sharedKeys } from '../../../core/path.ts'
+import { EVERYTHING, matches, sharedKeys } from '../../../core/path.ts'
 import { isCovered } from '../../../core/patterns.ts'
 import type { Selector } from './selector.ts'
 import { VersionSet } from './version-set.ts'
@@ -41,10 +41,24 @@ export class EntryTable extends VersionSet {
     for (const listener of this.listeners) listener.coverage(target)
   }
 
-  /** Records that the table has all entries of a list, up to `last`. */
-  cover({ target, globs, conditions }: Selector, last?: Version): void {
+  /**
+   * Records that the table has all entries of a list, up to `last`.
+   * @param unsynced the patterns whose first sync the node has not ended
+   */
+  cover(
+    { target, globs, conditions }: Selector,
+    last?: Version,
+    unsynced: readonly string[] = [],
+  ): void {
     const { pinnedAtMs = 0 } = this.coverages.get(target) ?? {}
-    this.setCoverage(target, { target, globs, conditions, last, atMs: this.nowMs(), pinnedAtMs })
+    const coverage = { target, globs, conditions, last, atMs: this.nowMs(), pinnedAtMs }
+    this.setCoverage(target, unsynced.length > 0 ? { ...coverage, unsynced } : coverage)
+  }
+
+  /** True if the table has read a path, and not only at a follower before its first sync. */
+  hasReadPath(selector: Selector): boolean {
+    const isUnsynced = (pattern: string) => matches(pattern, selector.target)
+    return this.hasReadAll(selector, (each) => !each.unsynced?.some(isUnsynced))
   }
 
   /** True if the table has every entry that meets the conditions. */

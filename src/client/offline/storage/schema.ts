@@ -305,6 +305,8 @@ export interface Coverage {
   readonly last?: (Visible & { readonly node: string; atMs: number }) | undefined
   /** Set if a later read has added single entries, and may have skipped others. */
   readonly mayHaveGap?: true
+  /** Set if the list came from a new follower, which could not tell whether entries of these patterns are missing. */
+  readonly unsynced?: readonly string[]
   readonly atMs: number
   /** The time at which some tab last watched or kept the list; 0 if none did. */
   readonly pinnedAtMs: number
