@@ -9,6 +9,8 @@ test.for<[Defect, RegExp]>([
   ['trusts its mark', /^(boundary|claim): /],
   ['keeps too little', /^restore: .*nothing from before that time/],
   ['skips files', /^files: /],
+  ['forgets its bucket', /^missing: /],
+  ['frees no room', /^room: /],
 ])('the checker notices a backup that %s', async ([defect, expected]) => {
   let violation: string | undefined
   for (let seed = 1; seed <= 5 && violation === undefined; seed++)

@@ -20,7 +20,13 @@ export const DAY_MS = 24 * HOUR_MS
 export const KEEP_FOR_MS = 3 * DAY_MS
 
 export type Defect =
-  'drops a segment' | 'misses a commit' | 'trusts its mark' | 'keeps too little' | 'skips files'
+  | 'drops a segment'
+  | 'misses a commit'
+  | 'trusts its mark'
+  | 'keeps too little'
+  | 'skips files'
+  | 'forgets its bucket'
+  | 'frees no room'
 
 /** The data after one commit. */
 export interface Boundary {
@@ -95,7 +101,7 @@ export class Machine {
           recipients: [],
         },
         ...{ databases: DATABASES, settings: '', withinMs: 2000, mark: this.mark },
-        location: 'bucket',
+        location: defect === 'forgets its bucket' ? process.name : 'bucket',
         ...{ partBytes: 500, maxQueuedBytes: 12_000 },
         keepForMs: defect === 'keeps too little' ? DAY_MS / 2 : this.keepForMs,
         files: {

@@ -1,9 +1,13 @@
 import { messageOf } from '../../../../src/core/errors.ts'
+import type { Manifest } from '../../../../src/features/backup/continuous/catalog.ts'
+import { NOTICE_FILE } from '../../../../src/features/backup/continuous/names.ts'
+import { unpackLineage } from '../../../../src/features/backup/continuous/lineage.ts'
 import { simulatedEnv, WallClock } from '../../../../src/sim/env.ts'
 import { Process } from '../../../../src/sim/process.ts'
 import type { Scenario } from '../../../../src/sim/scenario.ts'
 import { Violation, type World } from '../../../../src/sim/world.ts'
-import { IDENTITY_KEY } from '../../../../src/store/layout.ts'
+import { IDENTITY_KEY, metadataKey } from '../../../../src/store/layout.ts'
+import { RECORD } from '../../../../src/store/records.ts'
 import { packIdentity, rewound, unpackIdentity } from '../../../../src/store/epochs/identity.ts'
 import { MemoryBucket, RemoteBucket } from './bucket.ts'
 import { fingerprint, restore } from './data.ts'
@@ -17,6 +21,9 @@ import {
   readClock,
   type Site,
 } from './machine.ts'
+
+/** The time within which a node has checked its bucket, and acted on what it found. */
+const CHECKED_MS = HOUR_MS + 300_000
 
 /** What the status of the node said at one time. */
 interface Claim {
@@ -57,6 +64,10 @@ class Weeks {
       ...[() => this.#work(), () => this.#work(), () => this.#deploy(), () => this.#deploy()],
       ...[() => this.#crash(), () => this.#outage(), () => this.#burn(), () => this.#clone()],
       ...[() => this.#crashLoop(), () => this.#runOldRelease()],
+      () => this.#fill(),
+      () => this.#beBusy(),
+      () => this.#empty(),
+      () => this.#stage(),
     ]
     await this.#node.start()
     await this.#catchUp()
@@ -155,16 +166,138 @@ class Weeks {
   async #burn(): Promise<void> {
     await this.#work()
     const claim = this.#takeClaim()
-    const old = this.#node
-    old.kill()
+    this.#node.kill()
     await this.#world.run(1000)
+    this.#node = await this.#restoreMachine(claim, 'heir')
+    await this.#node.start()
+  }
+
+  async #restoreMachine(claim: Claim, name: string): Promise<Machine> {
     const { engines, volume, boundary } = await this.#checkRestore(claim)
     const identity = rewound(this.#env, unpackIdentity(engines.store.get(IDENTITY_KEY)!), 1)
     await engines.store.write([{ key: IDENTITY_KEY, value: packIdentity(identity) }])
     const files = new Map([...volume.list()].map((file) => [file, claim.atMs]))
-    const writes = old.writes.filter(({ number }) => number <= boundary.number)
-    this.#node = Object.assign(new Machine(this.#site, 'heir'), { engines, volume, files, writes })
-    await this.#node.start()
+    const writes = this.#node.writes.filter(({ number }) => number <= boundary.number)
+    return Object.assign(new Machine(this.#site, name), { engines, volume, files, writes })
+  }
+
+  /** The bucket takes few uploads or none, for up to two days. */
+  async #fill(): Promise<void> {
+    const { random } = this.#world
+    const { bucket, defect } = this.#site
+    bucket.lossRate = 0
+    bucket.refusesDeletes = defect === 'frees no room'
+    bucket.quota = bucket.size + random.below(3000)
+    await this.#work(random.below(40))
+    if (random.chance(0.3)) await this.#crash()
+    await this.#world.run(random.within([0, DAY_MS]))
+    await this.#checkNow()
+    bucket.quota = 0
+    await this.#node.write(true)
+    await this.#world.run(random.within([2 * HOUR_MS, DAY_MS]))
+    await this.#checkNow()
+    // The newest of these stays, since the times after it need it.
+    const expiredMs = readClock(this.#world) - KEEP_FOR_MS - CHECKED_MS
+    const expired = this.#listBases().filter((name) => {
+      const manifest = JSON.parse(Buffer.from(bucket.objects.get(name)!).toString()) as Manifest
+      return manifest.endMs < expiredMs
+    })
+    if (expired.length > 1) throw new Violation('room', `a full bucket keeps ${expired[0]}`)
+    bucket.quota = Infinity
+    bucket.refusesDeletes = false
+  }
+
+  /** The bucket refuses many requests, also those of a base and its retention. */
+  async #beBusy(): Promise<void> {
+    const { bucket } = this.#site
+    bucket.busyRate = 0.3
+    await this.#work()
+    // The caller of a base is refused after a second of failures, but the base goes on.
+    this.#node.running!.sender!.takeBase().catch(() => undefined)
+    await this.#world.run(600_000)
+    bucket.busyRate = 0
+    bucket.lossRate = 0
+    await this.#world.run(CHECKED_MS)
+    const { keptBecause } = this.#node.running!.sender!.run!
+    if (keptBecause) throw new Violation('retention', `it has not been repeated: ${keptBecause}`)
+  }
+
+  /** The bucket is emptied, or its disk is not mounted. Then it returns, or the operator accepts the loss. */
+  async #empty(): Promise<void> {
+    const { random } = this.#world
+    const { objects } = this.#site.bucket
+    const expectAlarm = async () => {
+      await this.#world.run(CHECKED_MS)
+      if (!this.#node.running!.sender!.run!.alarm.isRaised)
+        throw new Violation('missing', 'the node does not report the loss of its backup')
+    }
+    await this.#catchUp()
+    const disk = new Map(objects)
+    const claims = this.#claims.splice(0)
+    await this.#perhapsRestart(() => objects.clear())
+    await expectAlarm()
+    await this.#work()
+    await this.#perhapsRestart(() => undefined)
+    await expectAlarm()
+    if (random.chance(0.5)) {
+      await this.#perhapsRestart(() => objects.delete(NOTICE_FILE))
+    } else {
+      await this.#perhapsRestart(() => {
+        objects.clear()
+        for (const [name, bytes] of disk) objects.set(name, bytes)
+      })
+      this.#claims.splice(0, Infinity, ...claims)
+    }
+    // A node reports for an hour that it has begun anew.
+    await this.#world.run(CHECKED_MS)
+  }
+
+  /** Changes the bucket while the node runs, is stopped or has crashed. */
+  async #perhapsRestart(change: () => unknown): Promise<void> {
+    const state = this.#world.random.pick(['running', 'stopped', 'crashed'])
+    if (state === 'stopped') await this.#node.stop()
+    if (state === 'crashed') this.#node.kill()
+    await this.#world.run(10_000)
+    change()
+    if (state !== 'running') await this.#node.start()
+  }
+
+  /** A restored copy runs for a while with the node's settings. The node then writes once, or is idle. */
+  async #stage(): Promise<void> {
+    const { bucket } = this.#site
+    await this.#catchUp()
+    await this.#world.run(60_000)
+    const before = await bucket.list('runs/')
+    const staging = await this.#restoreMachine(this.#takeClaim(), 'staging')
+    await staging.start()
+    await staging.write(true)
+    await this.#world.run(120_000)
+    await staging.stop()
+    const [folder] = (await bucket.list('runs/')).filter((name) => !before.includes(name))
+    const isIdle = this.#world.random.chance(0.5)
+    if (!isIdle) await this.#node.write(true)
+    await this.#world.run(isIdle ? CHECKED_MS : 60_000)
+    await this.#checkRefusal()
+    const run = before.at(-1)!.split('/')[1]
+    const { engines } = await this.#checkRestore(this.#takeClaim(), undefined, run)
+    const { runs } = unpackLineage(engines.store.get(metadataKey(RECORD.backupLineage))!)
+    if (folder!.split('/')[1]! in runs)
+      throw new Violation('rivals', 'a rejected run is an ancestor of the restored node')
+    await this.#removeRival(folder!)
+  }
+
+  async #checkRefusal(): Promise<void> {
+    const bucket = new MemoryBucket(this.#site.bucket.objects)
+    const refusal = await restore(this.#env, bucket).catch(messageOf)
+    if (typeof refusal !== 'string' || !refusal.includes('Add --run'))
+      throw new Violation('rivals', 'a restore has chosen between rivals by itself')
+  }
+
+  async #removeRival(folder: string): Promise<void> {
+    const { objects } = this.#site.bucket
+    await this.#world.run(1000)
+    for (const name of objects.keys()) if (name.startsWith(folder)) objects.delete(name)
+    await this.#world.run(CHECKED_MS)
   }
 
   async #clone(): Promise<void> {
@@ -172,7 +305,7 @@ class Weeks {
     const clone = await this.#node.clone('clone')
     const before = new Set(await bucket.list('runs/'))
     await clone.start()
-    await this.#world.run(HOUR_MS + 300_000)
+    await this.#world.run(CHECKED_MS)
     const [folder] = (await bucket.list('runs/')).filter((name) => !before.has(name))
     const kept = [...bucket.objects.keys()]
     for (let step = 0; step < 3; step++) {
@@ -185,13 +318,9 @@ class Weeks {
         throw new Violation('rivals', 'a node does not report its rival')
     const gone = kept.find((name) => !bucket.objects.has(name))
     if (gone) throw new Violation('rivals', `${gone} was deleted beside a rival`)
-    const refusal = await restore(this.#env, new MemoryBucket(bucket.objects)).catch(messageOf)
-    if (typeof refusal !== 'string' || !refusal.includes('Add --run'))
-      throw new Violation('rivals', 'a restore has chosen between rivals by itself')
+    await this.#checkRefusal()
     clone.kill()
-    await this.#world.run(1000)
-    for (const name of bucket.objects.keys())
-      if (name.startsWith(folder!)) bucket.objects.delete(name)
+    await this.#removeRival(folder!)
   }
 
   async #catchUp(): Promise<void> {
@@ -199,6 +328,9 @@ class Weeks {
     if (!(await this.#world.runUntil(() => sender.behindMs === 0, 300_000)))
       throw new Violation('progress', `the backup stays ${sender.behindMs} ms behind`)
     if (sender.fault) throw new Violation('objects', sender.fault)
+    const { alarm, rivals } = sender.run!
+    if (alarm.isRaised) throw new Violation('missing', 'the node misses a backup that is there')
+    if (rivals.length > 0) throw new Violation('rivals', `${rivals[0]} is no rival`)
     await this.#checkNow()
   }
 
@@ -240,9 +372,9 @@ class Weeks {
     }
   }
 
-  async #checkRestore({ write, files }: Claim, atMs?: number) {
+  async #checkRestore({ write, files }: Claim, atMs?: number, run?: string) {
     const bucket = new MemoryBucket(this.#site.bucket.objects)
-    const restored = await restore(this.#env, bucket, { atMs }).catch((error: unknown) => {
+    const restored = await restore(this.#env, bucket, { atMs, run }).catch((error: unknown) => {
       throw new Violation('restore', `to ${atMs ?? 'the end'}: ${messageOf(error)}`)
     })
     const found = fingerprint(restored.engines)
