@@ -1,5 +1,5 @@
 import { compare, type Entry } from '../../core/entry.ts'
-import { collectionOf } from '../../core/path.ts'
+import { collectionOf, EVERYTHING } from '../../core/path.ts'
 import type { Position } from '../../core/query/query.ts'
 import { BTree } from '../../core/tree.ts'
 import {
@@ -21,6 +21,8 @@ type Places = BTree<Position, undefined>
 export class CreationQueue implements ExpiryQueue {
   readonly #visit: Visit
   readonly #limit: Limit
+  /** The length of the fixed end of the pattern, such as `/state` in a pattern for the state of each session. */
+  readonly #suffixLength: number
   readonly #folders = new Map<string, Places>()
   /** The entries of all folders, if the limit has a maximum age; otherwise empty. */
   readonly #aging = createPlaces()
@@ -31,9 +33,10 @@ export class CreationQueue implements ExpiryQueue {
   #isFilled = false
   #changesDuringScan: Map<string, Entry | undefined> | undefined
 
-  constructor(visit: Visit, limit: Limit) {
+  constructor(visit: Visit, limit: Limit, pattern = EVERYTHING) {
     this.#visit = visit
     this.#limit = limit
+    this.#suffixLength = pattern.length - pattern.lastIndexOf('*') - 1
   }
 
   get soonest(): bigint | undefined {
@@ -103,8 +106,13 @@ export class CreationQueue implements ExpiryQueue {
     if (created !== undefined) this.#add({ path, created })
   }
 
+  /** The folder is that of the pattern's last `*`. A folder below that has only one matching entry. */
+  #findFolder({ path }: Position): string {
+    return collectionOf(path.slice(0, path.length - this.#suffixLength))
+  }
+
   #add(place: Position): void {
-    const name = collectionOf(place.path)
+    const name = this.#findFolder(place)
     const folder = this.#folders.get(name) ?? createPlaces()
     this.#folders.set(name, folder)
     folder.set(place, undefined)
@@ -114,7 +122,7 @@ export class CreationQueue implements ExpiryQueue {
   }
 
   #remove(place: Position): void {
-    const name = collectionOf(place.path)
+    const name = this.#findFolder(place)
     const folder = this.#folders.get(name)!
     folder.delete(place)
     if (folder.size === 0) this.#folders.delete(name)

@@ -74,7 +74,7 @@ export class Evictor {
       this.#context.store.visit(pattern, (entry) => void (holds(entry.path) && visitor(entry)))
     // A count limit needs an index in memory; for age alone, periodic scans are enough.
     const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
-    return isCounted ? new CreationQueue(visit, limit) : new ExpiryScan(visit, retention)
+    return isCounted ? new CreationQueue(visit, limit, pattern) : new ExpiryScan(visit, retention)
   }
 
   #maxCount(): number {

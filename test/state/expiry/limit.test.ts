@@ -126,6 +126,14 @@ test.each<[Limit, string[]]>([
   for (const state of [running.state, started]) await expect.poll(() => state.keys()).toEqual(kept)
 })
 
+test('a limit on a glob with a fixed end counts in the folder of its last *', async () => {
+  const node = await limited(new Loop(), 'a', { '*/*/state': { limit: { count: 2 } } })
+  await fill(node, ['quiet/1/state', 'busy/1/state', 'busy/2/state', 'busy/3/state'])
+  await expect
+    .poll(() => node.state.keys())
+    .toEqual(['busy/2/state', 'busy/3/state', 'quiet/1/state'])
+})
+
 test('a lower count trims every folder, and an expired entry makes room only in its own', async () => {
   let count = 3
   const limit = { countOf: () => count, maxAgeMs: 60_000 }
