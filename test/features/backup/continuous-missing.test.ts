@@ -2,6 +2,7 @@ import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
+import { releasedBuild } from '../../released/builds.ts'
 import { restoreFrom, SendingNode } from './continuous.ts'
 import { HOUR_MS } from './scene.ts'
 
@@ -66,6 +67,18 @@ test('a backup that is emptied while the node runs is urgent after the hourly ch
   const node = await (await new SendingNode().start()).sent()
   rmSync(node.to, { recursive: true })
   await expect.poll(() => (node.clock.skip(HOUR_MS), listUrgent(node))).toContain(ALARM)
+})
+
+test('the first start after an upgrade misses the backup of 0.9.0', async () => {
+  const node = new SendingNode()
+  const options = { data: node.data, port: 0, backup: { to: node.to } }
+  const old = await (await releasedBuild('c1dcbf44')).createServer(options, node.clock.env)
+  await old.listen()
+  await expect.poll(() => (node.clock.skip(500), old.status().backupState!.behindMs)).toBe(0)
+  await old.close()
+  rmSync(node.to, { recursive: true })
+  await (await node.start()).sent()
+  expect(listUrgent(node)).toContain(ALARM)
 })
 
 test('a new target raises no alarm', async () => {
