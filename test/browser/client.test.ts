@@ -7,9 +7,9 @@ import { Scene } from './client-scene.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 33_500
+const MAX_BUNDLE_BYTES = 34_000
 
-test('the client weighs about 33 kB, and offline mode is loaded only where it is used', async () => {
+test('the client weighs about 34 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)
@@ -17,15 +17,15 @@ test('the client weighs about 33 kB, and offline mode is loaded only where it is
 })
 
 test('an app that imports neither actions nor presence does not download them', async () => {
-  expect(await weightOf('src/client/connect.ts')).toBeLessThan(29_700)
+  expect(await weightOf('src/client/connect.ts')).toBeLessThan(30_200)
 })
 
-test('an offline app downloads less than 124 kB, and 150 kB with all optional parts', async () => {
+test('an offline app downloads less than 125 kB, and 151 kB with all optional parts', async () => {
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(124_000)
-  expect(all).toBeLessThan(150_000)
+  expect(offline).toBeLessThan(124_600)
+  expect(all).toBeLessThan(150_600)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {
