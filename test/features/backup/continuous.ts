@@ -54,11 +54,11 @@ export class SendingNode {
     return fetch(`${this.server.url}/_skerry/backup/now`, { method: 'POST' })
   }
 
-  /** Lists the objects in the folder whose names match. */
+  /** Lists the objects in the folder whose names match. A draft is none yet, and is about to be renamed. */
   objects(pattern = /./): string[] {
     return readdirSync(this.to, { recursive: true, withFileTypes: true })
       .flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []))
-      .filter((path) => pattern.test(path))
+      .filter((path) => pattern.test(path) && !path.endsWith('.draft'))
       .sort()
   }
 
