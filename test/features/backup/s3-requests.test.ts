@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { MissingAlarm } from '../../../src/features/backup/continuous/missing-alarm.ts'
 import { S3Bucket } from '../../../src/features/backup/server/s3-bucket.ts'
 
 // A real server gives none of these answers on demand.
@@ -122,4 +123,13 @@ test('a refusal does not decide how an endpoint is read', async () => {
   await expect(client.list('')).rejects.toThrow('Cap exceeded')
   isCapped = false
   expect(await client.list('')).toEqual(['a'])
+})
+
+test('a start does not fail at a provider that denies the GET of a missing object', async () => {
+  const { client } = await openBucket(({ url }) =>
+    url!.includes('list-type=2') ? [200, LISTING] : [403, formatError('AccessDenied')],
+  )
+  const alarm = new MissingAlarm(client)
+  await alarm.inspect([], { fileKey: '', runs: {} }, undefined)
+  expect(alarm.isRaised).toBe(false)
 })

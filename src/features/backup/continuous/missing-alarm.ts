@@ -51,7 +51,8 @@ export class MissingAlarm {
   }
 
   async hasNotice(): Promise<boolean> {
-    return (await this.#bucket.get(NOTICE_FILE)) !== undefined
+    // If a key may list only its prefix, Ceph answers the GET of a missing object with 403.
+    return (await this.#bucket.list('')).includes(NOTICE_FILE)
   }
 
   /** Ends the alarm if a missing run has been copied back. */
