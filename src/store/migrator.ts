@@ -13,13 +13,13 @@ export interface Migrator {
   storedOf(entry: Entry): Entry
   /**
    * Translates the data of a write, and passes it through the write filters.
-   * @param write the stored entry, and the fields that a patch names
+   * @param write the stored entry, the fields that a patch names, and what merges a late write with newer changes
    * @throws SKERRY_PATCH_INVALID for an addition to a field of a rename; SKERRY_FIELD_RETIRED
    */
   admit(
     path: string,
     data: string,
-    write: { before: Entry | undefined; edit: Edit | undefined },
+    write: { before: Entry | undefined; edit: Edit | undefined; merged: (data: string) => string },
     filter: (data: string) => string,
   ): string
   /**

@@ -67,9 +67,9 @@ export class NodeMigrator implements Migrator {
     return this.#previewed.get(entry) ?? entry
   }
 
-  admit(...[path, given, { before, edit }, filter]: Parameters<Migrator['admit']>): string {
+  admit(...[path, given, { before, edit, merged }, filter]: Parameters<Migrator['admit']>): string {
     const steps = this.stepsAt(path)
-    if (steps === undefined) return filter(given)
+    if (steps === undefined) return filter(merged(given))
     const leaves = edit && merge.leavesOf(edit)
     for (const [key, amount] of leaves ?? []) {
       // A default only gives a counter its first value, whereas a rename would have to copy each addition.
@@ -90,7 +90,9 @@ export class NodeMigrator implements Migrator {
     }
     if (data !== given) scanData(data)
     for (const step of oldFields) this.#noteOldWrite(step, this.options.now())
-    return merge.withPairsKept(data, filter(data), steps)
+    // A field that a filter strips returns with its merged value, or a late write would bring back an older one.
+    const unfiltered = merged(data)
+    return merge.withPairsKept(unfiltered, filter(unfiltered), steps)
   }
 
   guardDelete(glob: string, fields: readonly string[]): ((entry: Entry) => void) | undefined {
