@@ -138,6 +138,7 @@ export class Requests {
       this.#data(),
     ],
     'POST /_skerry/files': () => ['POST', '_skerry/files', this.#data()],
+    'GET /_skerry/files': () => ['GET', `_skerry/files?file=${'a'.repeat(64)}`],
     'GET /_skerry/files/{path}': () => ['GET', `_skerry/files/box/a?file=${'a'.repeat(64)}`],
     'POST /_skerry/applied/{path}': () => ['POST', '_skerry/applied/box/a'],
     'POST /_pivot/pivot/{path}': () => {

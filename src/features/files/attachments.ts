@@ -101,10 +101,13 @@ export class Attachments {
 
   /** True if an entry still refers to the file by an open claim of the bearer. */
   async isLacking({ owner }: Bearer, file: string): Promise<boolean> {
-    const { ledger, store } = this.#context
-    for (const claim of await ledger.list('claim', file))
-      if (claim.owner === owner && filesIn((await store.read(claim.path!))?.data).includes(file))
-        return true
+    const { ledger, store, env } = this.#context
+    const slice = new TimeSlice(env)
+    for await (const claim of ledger.each('claim', file)) {
+      if (slice.isOver) await slice.next()
+      if (claim.owner !== owner) continue
+      if (filesIn((await store.read(claim.path!))?.data).includes(file)) return true
+    }
     return false
   }
 
