@@ -56,6 +56,18 @@ describe.each(VALUE_WAYS)('a move by the %s', (way) => {
     expect(await list('public/*')).toEqual([])
   })
 
+  test('is refused under a new id with a changed value, which an unrelated entry may have too', async () => {
+    const { node, write, list } = await open(way, [])
+    await node.state.set('tasks/1', { ...LOGO, status: 'open', cost: 4 })
+    const done = { ...LOGO, status: 'done' }
+    for (const target of [push(done), set('archive/new', done), set('public/new', done)])
+      await expect(write(target, remove('tasks/1'))).rejects.toThrow("can't tell which")
+    expect(await list('tasks/*')).toEqual([{ ...LOGO, status: 'open', cost: 4 }])
+    const patch: Write = { op: 'patch', path: 'archive/new', data: { status: 'done' } }
+    await write(set('archive/new', { ...LOGO, status: 'open' }), patch, remove('tasks/1'))
+    expect(await list('archive/*')).toEqual([{ ...done, cost: 4 }])
+  })
+
   test('takes them onto a stored entry, unless it is unclear whose values stay', async () => {
     const { node, write, list } = await open(way, ['Logo', 'Site', 'Flyer'])
     await node.state.set('archive/1', { title: 'Old logo', cost: 9 })
@@ -76,6 +88,37 @@ test('a batch that deletes one entry and edits another moves nothing', async () 
   await write(remove('tasks/2'), set('archive/2', { title: 'Old site' }))
   expect(await list('public/*')).toEqual([LOGO])
   expect(await list('archive/*')).toEqual([{ title: 'Old site', cost: 9 }])
+})
+
+test('a changed copy onto a stored entry with its id loses no hidden value', async () => {
+  const { node, write, list } = await open('state', [])
+  const done = { ...LOGO, status: 'done' }
+  for (const id of [1, 2])
+    await node.state.set(`tasks/${id}`, { ...LOGO, status: 'open', cost: id })
+  await node.state.set('archive/1', { title: 'Old logo', status: 'done' })
+  await node.state.set('archive/2', { title: 'Old logo', status: 'done', cost: 9 })
+  await write(remove('tasks/1'), set('archive/1', done))
+  const replacing = write(remove('tasks/2'), set('archive/2', done))
+  await expect(replacing).rejects.toThrow('the entry it would replace')
+  expect((await list('archive/*'))[0]).toEqual({ ...done, cost: 1 })
+  expect(await list('tasks/*')).toHaveLength(1)
+})
+
+test('a changed copy of an entry that a glob deletes is refused', async () => {
+  const { node, write } = await open('state', [])
+  await node.state.set('tasks/1', { ...LOGO, status: 'open', cost: 4 })
+  const moving = write(remove('tasks/*'), push({ ...LOGO, status: 'done' }))
+  await expect(moving).rejects.toThrow("can't tell which")
+})
+
+test('a new entry replaces a deleted one if it has none of its values, or its own hidden ones', async () => {
+  const { node, write, list } = await open('state', [])
+  for (const id of [1, 2]) await node.state.set(`tasks/${id}`, { ...LOGO, by: 'ada', cost: id })
+  const unrelated = { title: 'Site', by: 'bob' }
+  const priced = { title: 'Flyer', by: 'ada', cost: 7 }
+  await write(remove('tasks/1'), set('tasks/3', unrelated))
+  await write(remove('tasks/2'), set('tasks/4', priced))
+  expect(await list('tasks/*')).toEqual([unrelated, priced])
 })
 
 test('renumbered entries never get the hidden fields of their new ids', async () => {

@@ -55,6 +55,16 @@ function hides(stored: unknown, shown: unknown): boolean {
   return Object.keys(stored).some((name) => hides(stored[name], valueAt(shown, [name])))
 }
 
+/** True if `sent`, as a copy of `shown`, has no value of its own for a part that read filters hide or change. */
+export function omitsHidden(stored: unknown, shown: unknown, sent: unknown): boolean {
+  if (!isObject(stored) || !isObject(shown))
+    return !isEqual(stored, shown) && (sent === undefined || isEqual(sent, shown))
+  if (!isObject(sent)) return false
+  return Object.keys(stored).some((name) =>
+    omitsHidden(stored[name], valueAt(shown, [name]), valueAt(sent, [name])),
+  )
+}
+
 /**
  * True if a moved entry would show more than its caller has sent of a value that the move has carried along.
  * @param kept the data `sent` with those values

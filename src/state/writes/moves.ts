@@ -7,7 +7,7 @@ import { isRecord } from '../../core/value.ts'
 import type { EntryStore, Preceding, Write } from '../../store/entry-store.ts'
 import { mayRound } from '../rules/exact.ts'
 import { printSorted } from '../rules/print-sorted.ts'
-import { hasHiddenParts } from './hidden.ts'
+import { hasHiddenParts, omitsHidden } from './hidden.ts'
 
 // A batch that deletes an entry and creates one with its fields moves that entry. The caller has copied only what it
 // could read, so the rest has to come from the deleted entry.
@@ -27,6 +27,12 @@ export interface Source {
   readonly shown: string
 }
 
+/** The source of a move. */
+export interface Move extends Source {
+  /** False if the creation has another id, or replaces a stored entry and changes a value. */
+  readonly isEvident: boolean
+}
+
 /** A source and a creation that may be its move. */
 interface Candidate {
   readonly source: Source
@@ -35,10 +41,15 @@ interface Candidate {
   readonly rank: number
   /** True if the creation has the values of all shown fields. */
   readonly hasValues: boolean
+  /** True if it has the value of at least one. */
+  readonly sharesValue: boolean
 }
 
 /** The ways in which a creation can resemble a source, the most certain first. */
 const MATCHES = ['id and values', 'id', 'values', 'values and more fields'] as const
+
+const MOVE_UNCLEAR =
+  "it hides fields, and can't tell which new entry gets them; keep the id, copy the entry unchanged and then patch it, or delete it in a separate write"
 
 /** Finds the moves of one batch. */
 export class Moves {
@@ -46,10 +57,13 @@ export class Moves {
   readonly #show: (entry: Entry) => string | undefined
   readonly #deleted = new Set<string>()
   #listed = 0
+  #listedLoosely = 0
   #index: CreationIndex | undefined
   #commit: Preceding | undefined
   #paired = new Map<Creation, Source>()
   #ambiguous = new Map<Creation, Source>()
+  /** The sets of stored entries that have the id of their source, but only some of its values. */
+  #edits = new Set<Creation>()
 
   /** @param show returns the data of an entry as the caller reads it; undefined if it is hidden */
   constructor(creations: readonly Creation[], show: (entry: Entry) => string | undefined) {
@@ -67,8 +81,11 @@ export class Moves {
       if (this.#listed >= MAX_LISTED_SOURCES) return
       if (slice.isOver) await slice.next()
       const source = this.#toSource(store.readNow(path as string))
-      if (!source || this.#findCandidates(source).length === 0) continue
-      this.#listed++
+      if (!source) continue
+      if (this.#findCandidates(source).length > 0) this.#listed++
+      else if (this.#listedLoosely < MAX_LISTED_SOURCES && this.#hasLooseCopy(source))
+        this.#listedLoosely++
+      else continue
       this.noteDelete(path as string)
     }
   }
@@ -79,6 +96,7 @@ export class Moves {
     this.#commit = commit
     this.#paired = new Map()
     this.#ambiguous = new Map()
+    this.#edits = new Set()
     const sources = [...this.#deleted].flatMap((path) => this.#toSource(commit.read(path)) ?? [])
     if (!sources.some(({ stored, shown }) => shown !== stored.data || mayRound(shown))) return
     const isNew = ({ path }: Creation) =>
@@ -87,24 +105,55 @@ export class Moves {
     const candidates = sources.flatMap((source) => this.#findCandidates(source))
     const open = this.#pair(candidates.filter(({ creation }) => created.has(creation)))
     // The id alone does not tell a move onto a stored entry from an edit of that entry.
-    this.#pair(candidates.filter(({ creation, hasValues }) => hasValues && !created.has(creation)))
+    const onto = candidates.filter(
+      ({ creation, sharesValue }) => sharesValue && !created.has(creation),
+    )
+    this.#pair(onto)
+    const edits = onto.filter(
+      ({ creation, source, hasValues }) => !hasValues && this.#paired.get(creation) === source,
+    )
+    this.#edits = new Set(edits.map(({ creation }) => creation))
     const hiding = new Set(
       sources.filter(({ stored, shown }) => hasHiddenParts(stored.data!, shown)),
     )
     for (const { source, creation } of open)
       if (hiding.has(source)) this.#ambiguous.set(creation, source)
+    this.#doubtChangedCopy(
+      hiding.difference(new Set(this.#paired.values())),
+      created.difference(this.#paired),
+    )
   }
 
   /**
    * Returns the entry that a creation moves, if any.
    * @throws SKERRY_FILTER_REFUSED if it may be the move of an entry with hidden fields, but need not be
    */
-  findSource(creation: Creation): Source | undefined {
+  findSource(creation: Creation): Move | undefined {
     const doubted = this.#ambiguous.get(creation)
-    if (doubted === undefined) return this.#paired.get(creation)
-    const why =
-      "it hides fields, and can't tell which new entry gets them; keep the id, or move entries one by one"
-    throw skerryError('FILTER_REFUSED', 'read', doubted.stored.path, why)
+    if (doubted !== undefined)
+      throw skerryError('FILTER_REFUSED', 'read', doubted.stored.path, MOVE_UNCLEAR)
+    const source = this.#paired.get(creation)
+    if (source === undefined) return undefined
+    const hasId = lastSegment(source.stored.path) === lastSegment(creation.path)
+    return { ...source, isEvident: hasId && !this.#edits.has(creation) }
+  }
+
+  /**
+   * Looks for a new entry with another id and only some values of a deleted one. It may be that entry with a change,
+   * or an unrelated one that must not get its hidden fields. One such entry refuses the batch.
+   */
+  #doubtChangedCopy(sources: ReadonlySet<Source>, creations: ReadonlySet<Creation>): void {
+    if (creations.size === 0) return
+    for (const source of sources) {
+      const creation = this.#indexed.findChangedCopy(source, creations)
+      if (creation === undefined) continue
+      this.#ambiguous.set(creation, source)
+      return
+    }
+  }
+
+  #hasLooseCopy(source: Source): boolean {
+    return this.#indexed.sharesValue(source) && hasHiddenParts(source.stored.data!, source.shown)
   }
 
   /** Pairs the candidates, the most certain first. Returns those that are left. */
@@ -146,7 +195,11 @@ export class Moves {
   }
 
   #findCandidates(source: Source): Candidate[] {
-    return (this.#index ??= new CreationIndex(this.#creations)).findCandidates(source)
+    return this.#indexed.findCandidates(source)
+  }
+
+  get #indexed(): CreationIndex {
+    return (this.#index ??= new CreationIndex(this.#creations))
   }
 }
 
@@ -155,6 +208,7 @@ class CreationIndex {
   readonly #fields = new Map<Creation, ReadonlyMap<string, string>>()
   readonly #byId: ReadonlyMap<string, readonly Creation[]>
   readonly #byField = new Map<string, Creation[]>()
+  readonly #data = new Map<Creation, unknown>()
 
   constructor(creations: readonly Creation[]) {
     this.#byId = Map.groupBy(creations, ({ path }) => lastSegment(path))
@@ -183,8 +237,34 @@ class CreationIndex {
       if (hasMore && shown.length === 0) return []
       const byValues = hasMore ? 'values and more fields' : 'values'
       const match = hasId ? (hasValues ? 'id and values' : 'id') : byValues
-      return { source, creation, rank: MATCHES.indexOf(match), hasValues }
+      const sharesValue = hasValues || shown.some(([name, field]) => fields.get(name) === field)
+      return { source, creation, rank: MATCHES.indexOf(match), hasValues, sharesValue }
     })
+  }
+
+  /** True if any creation has the value of a shown field. */
+  sharesValue({ shown }: Source): boolean {
+    return printFields(shown)
+      .values()
+      .some((field) => this.#byField.has(field))
+  }
+
+  /** Finds a creation with all shown fields and some of their values, which lacks a hidden one. */
+  findChangedCopy(source: Source, among: ReadonlySet<Creation>): Creation | undefined {
+    const own = withoutComputed(printFields(source.shown), source)
+    const sharing = new Set(own.flatMap(([, field]) => this.#byField.get(field) ?? []))
+    if (sharing.size === 0) return undefined
+    const stored: unknown = JSON.parse(source.stored.data!)
+    const shown: unknown = JSON.parse(source.shown)
+    return sharing
+      .intersection(among)
+      .values()
+      .filter((creation) => own.every(([name]) => this.#fields.get(creation)!.has(name)))
+      .find((creation) => omitsHidden(stored, shown, this.#parse(creation)))
+  }
+
+  #parse(creation: Creation): unknown {
+    return this.#data.getOrInsertComputed(creation, ({ data }) => JSON.parse(data))
   }
 }
 
