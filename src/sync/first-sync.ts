@@ -1,6 +1,6 @@
 import { pack } from '../core/codec.ts'
 import type { CancelTimer, Env } from '../core/env.ts'
-import { matches } from '../core/path.ts'
+import { intersect } from '../core/path.ts'
 import { readMetadata } from '../store/reading.ts'
 import { RECORD } from '../store/records.ts'
 import type { Store } from '../store/store.ts'
@@ -80,9 +80,11 @@ export class FirstSync {
     return this.#awaited.flatMap(({ received }) => received)
   }
 
-  /** True if the entry at `path` may still come from a leader with which this node has never synced. */
-  awaits(path: string): boolean {
-    return this.#awaited.some(({ received }) => received.some((key) => matches(key, path)))
+  /** True if entries at a path or glob may still come from a leader with which this node has never synced. */
+  awaits(pattern: string): boolean {
+    return this.#awaited.some(({ received }) =>
+      received.some((key) => intersect(key, pattern) !== undefined),
+    )
   }
 
   /** Records that the node has all entries of the leader at this base URL. */

@@ -42,6 +42,12 @@ async function online(node: Server, options?: ClientOptions) {
   return client
 }
 
+async function keeping(node: Server) {
+  const client = await online(node, { offline: true, keep: ['rates/*'] })
+  await client.sync.caughtUp()
+  return client
+}
+
 async function rest({ url }: Server, path: string, init: RequestInit = {}) {
   const headers = { 'content-type': 'application/json', ...(init.headers as object) }
   const response = await fetch(`${url}/${path}`, { ...init, headers })
@@ -61,6 +67,16 @@ const WAYS: Record<string, (shop: Server) => Promise<unknown>> = {
   "an offline client's get": async (shop) =>
     (await online(shop, { offline: true })).get('settings'),
   GET: (shop) => rest(shop, 'settings'),
+  'state.list': ({ state }) => state.list('rates/*'),
+  'state.count': ({ state }) => state.count('rates/*'),
+  'state.keys': ({ state }) => state.keys(),
+  'a list in a transaction': ({ state }) =>
+    state.transaction(async (read) => ((await read.list('rates/*')).length > 0 ? [] : creation)),
+  'client.list': async (shop) => (await online(shop)).list('rates/*'),
+  'client.count': async (shop) => (await online(shop)).count('rates/*'),
+  'a kept list': async (shop) => (await keeping(shop)).list('rates/*'),
+  'a count of a kept list': async (shop) => (await keeping(shop)).count('rates/*'),
+  'a list over REST': (shop) => rest(shop, 'rates/*'),
   'state.set': ({ state }) => state.set('settings', SEED, ONLY_NEW),
   'state.batch': ({ state }) => state.batch(creation),
   'a creation in a transaction': ({ state }) => state.transaction(() => creation),
@@ -87,7 +103,7 @@ test('no interface says that an entry is missing before the first sync, so no se
     await expect(ask(shop), way).rejects.toMatchObject({ code: NOT_SYNCED, status: 503 })
   const { stderr } = await run(['get', 'settings', '--url', shop.url])
   expect(stderr).toContain('skip a node with a leader')
-  expect(await shop.state.keys()).toEqual([])
+  expect(await shop.state.text.peekKeys()).toEqual([])
   expect(shop.state.text.parts.actionFailures.current).toEqual([])
   line.heal()
   await untilSynced(shop)
@@ -106,6 +122,10 @@ test('a new follower takes plain writes, and answers for its own entries and pat
   const paths = ['sales/2', 'log/1', 'own/1', 'unshared']
   const answers = await Promise.all(paths.map((path) => tryGet(shop, path)))
   expect(answers).toEqual([NOT_SYNCED, null, null, null])
+  const [sale] = await shop.state.list('sales/*')
+  expect(sale!.data).toBe(280)
+  expect(await shop.state.list('sales/*', { after: sale })).toEqual([])
+  expect(await shop.state.list('log/*')).toEqual([])
 })
 
 test('a device that keeps a list follows its deletes at a new follower', async () => {
@@ -113,9 +133,12 @@ test('a device that keeps a list follows its deletes at a new follower', async (
   await shop.state.set('sales/1', 280)
   const till = connected(shop.url, { offline: true, keep: ['sales/*'] })
   await till.sync.caughtUp()
-  await shop.state.delete('sales/1')
+  await shop.state.batch([
+    { op: 'delete', path: 'sales/1' },
+    { op: 'set', path: 'sales/2', data: 90 },
+  ])
   await till.sync.caughtUp()
-  expect(await till.list('sales/*')).toEqual([])
+  expect(await till.list('sales/*')).toMatchObject([{ path: 'sales/2' }])
 })
 
 test('a device takes no entry for missing by a list from before the first sync, also after a reload', async () => {
@@ -124,15 +147,14 @@ test('a device takes no entry for missing by a list from before the first sync, 
   const options = { offline: true, directory: scratchDir(), keep: ['settings', 'rates/*'] }
   const first = connected(toShop.url, options)
   await first.sync.caughtUp()
-  expect(await first.list('teams/*')).toEqual([])
   for (const path of ['settings', 'rates/vat'])
     await expect(first.get(path), path).rejects.toMatchObject({ code: NOT_SYNCED })
   await first.close()
   toShop.cut()
   const till = connected(toShop.url, options)
-  for (const path of ['settings', 'rates/vat', 'teams/design'])
+  for (const path of ['settings', 'rates/vat'])
     await expect(till.get(path), path).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
-  expect(await till.list('rates/*')).toEqual([])
+  await expect(till.list('rates/*')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
   toShop.heal()
   await untilOnline(till)
   await till.sync.caughtUp()
@@ -142,6 +164,7 @@ test('a device takes no entry for missing by a list from before the first sync, 
   toShop.cut()
   await untilOnline(till, false)
   expect(await till.get('rates/vat')).toBeNull()
+  expect(await till.list('rates/*')).toEqual([])
   expect((await till.get('settings'))?.data).toEqual({ vat: 25 })
 })
 

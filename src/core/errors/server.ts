@@ -161,7 +161,7 @@ export const serverErrors = {
     message: (path?: string) =>
       path === undefined
         ? "the node has not caught up with its leader yet; 'skerry status' shows the progress"
-        : `the node can't tell whether '${excerpt(path)}' exists, since it has never synced with its leader; try again once it has. Code that seeds initial data must skip a node with a leader`,
+        : `the node can't tell whether anything is at '${excerpt(path)}', since it has never synced with its leader; try again once it has. Code that seeds initial data must skip a node with a leader`,
   },
   NOT_READY: {
     status: 503,

@@ -53,6 +53,10 @@ export class Selection {
     this.hasMore = false
   }
 
+  get isEmpty(): boolean {
+    return this.#tree.size === 0
+  }
+
   /** The cursor for the next page: the sort position of the last selected entry. Undefined on the last page. */
   get last(): Position | undefined {
     return this.hasMore ? this.#tree.maxKey() : undefined

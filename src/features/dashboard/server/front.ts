@@ -39,7 +39,7 @@ export function frontRoute(
     }
     const principal = await authenticator.principalOf(request.raw)
     assertMay(principal, 'read', EVERYTHING)
-    const keys = async () => ({ keys: await source.state.keys() })
+    const keys = async () => ({ keys: await source.state.peekKeys() })
     return app.capacity.scan(reply, keys, principal)
   })
 }
