@@ -106,8 +106,10 @@ export function healthRoutes(
   app: FastifyInstance,
   { status, fresh, inquire, isFilled }: HealthSource,
 ): void {
-  app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
-  app.get('/readyz', { config: { access: 'nothing' } }, async ({ query }) => {
+  const forAll = { config: { access: 'nothing', showsNoData: true } } as const
+  const forMonitors = { config: { access: MONITORS, showsNoData: true } }
+  app.get('/healthz', forAll, async () => ({ status: 'ok' }))
+  app.get('/readyz', forAll, async ({ query }) => {
     const { ready, disk, diskLocked, leads } = status()
     if (diskLocked) throw skerryError('STORE_LOCKED')
     // The disk's error names files, so this unauthenticated route must not show it.
@@ -118,7 +120,7 @@ export function healthRoutes(
     if (!(await isFilled())) throw skerryError('NOT_SYNCED')
     return { status: 'ready' }
   })
-  app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal, query }) => {
+  app.get('/_skerry/status', forMonitors, async ({ principal, query }) => {
     const unconfirmed = 'inquire' in (query as object) && (await inquire())
     await fresh()
     const asked = unconfirmed && { unconfirmed: unconfirmed() }

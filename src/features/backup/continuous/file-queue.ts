@@ -20,6 +20,8 @@ interface FileQueueParts {
   readonly source: FileSource
   readonly alias: FileAlias
   readonly signal: AbortSignal
+  /** Lists the files that go first. */
+  listUrgent(): Iterable<string>
   readonly send: (name: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>
   /** Is called when {@link FileQueue.sinceMs} may have changed. */
   changed(): void
@@ -52,6 +54,11 @@ export class FileQueue {
 
   get isSending(): boolean {
     return this.#sending.size > 0
+  }
+
+  /** True if a file waits for its turn, or is under way. */
+  isPending(file: string): boolean {
+    return this.#due.has(file) || this.#sending.has(file)
   }
 
   /** Sends a file, if the node has it and the bucket does not. */
@@ -95,10 +102,17 @@ export class FileQueue {
   }
 
   #sendNext(): void {
-    for (const [file, sinceMs] of this.#stored ? this.#due : []) {
+    if (!this.#stored) return
+    this.#sendFirstOf(this.#parts.listUrgent())
+    this.#sendFirstOf(this.#due.keys())
+  }
+
+  #sendFirstOf(files: Iterable<string>): void {
+    for (const file of files) {
       if (this.#sending.size === PARALLEL_FILES) return
+      const sinceMs = this.#due.get(file)
       // Its turn comes again, since the running try may have looked for it before it arrived.
-      if (this.#sending.has(file)) continue
+      if (sinceMs === undefined || this.#sending.has(file)) continue
       this.#due.delete(file)
       this.#sending.set(file, sinceMs)
       void this.#finish(file)

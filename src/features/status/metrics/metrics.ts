@@ -65,7 +65,8 @@ export class Metrics {
   }
 
   serve(app: FastifyInstance): void {
-    app.get('/metrics', { config: { access: MONITORS } }, async ({ principal }, reply) => {
+    const config = { access: MONITORS, showsNoData: true }
+    app.get('/metrics', { config }, async ({ principal }, reply) => {
       await this.#parts.fresh()
       void reply.type(this.registry.contentType)
       return redactedMetrics(await this.registry.metrics(), principal)
