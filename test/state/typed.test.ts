@@ -229,6 +229,10 @@ export function mistakenActions() {
   define({ run: () => [{ op: 'delete', path: 'companies/acme/bokings/1' }] })
   // @ts-expect-error -- a wrong value
   define({ run: () => [{ op: 'patch', path, data: { status: 'opn' } }] })
+  const run = () => [{ op: 'delete' as const, path }]
+  define({ run, guess: () => [{ op: 'patch', path, data: { days: 1 } }] })
+  // @ts-expect-error -- a misspelt field in a guess
+  define({ run, guess: () => [{ op: 'patch', path, data: { days: 1, noet: '' } }] })
 }
 
 export function mistakenFilters() {
