@@ -144,3 +144,44 @@ test('a large delete by glob frees its values for the later writes of its batch'
   expect(await offline('b', 2)).toEqual(['partly'])
   expect(await state.keys()).toEqual(['users/3', 'users/new'])
 })
+
+const inFolder = { 'firms/*/assets/*': ['tag:folder'] }
+
+test('a value with :folder is unique among the entries of each folder, also after a restart', async () => {
+  const options = { port: 0, data: scratchDir(), unique: inFolder }
+  const first = await createServer(options)
+  onTestFinished(() => first.close())
+  const asset = (firm: string, id: number, tag: unknown) =>
+    ({ op: 'set', path: `firms/${firm}/assets/${id}`, data: { tag } }) as const
+  await first.state.batch([asset('a', 1, 7), asset('b', 1, 7), asset('a', 2, '7')])
+  await first.state.batch([asset('a', 3, ''), asset('a', 4, ''), asset('a', 1, 7)])
+  const twice = first.state.batch([asset('c', 1, 7), asset('c', 2, 7)])
+  await expect(twice).rejects.toMatchObject(TAKEN)
+  await first.close()
+  const { state } = await runningNode(options)
+  await expect(state.batch([asset('b', 2, 7)])).rejects.toThrow(
+    "'firms/b/assets/*' has the same value in the unique field 'tag'",
+  )
+  await state.batch([asset('b', 1, 8), asset('b', 2, 7)])
+  expect(await state.count('firms/*/assets/*', { where: { tag: 7 } })).toMatchObject({ count: 2 })
+})
+
+test('the status lists the duplicates within a folder that a link has brought, and no others', async () => {
+  const office = await runningNode()
+  for (const id of ['a/assets/1', 'a/assets/2', 'b/assets/1'])
+    await office.state.set(`firms/${id}`, { tag: 7 })
+  const shop = await runningNode({ leader: office.url, unique: inFolder })
+  const readIndex = async () =>
+    (await (await fetch(`${shop.url}/_skerry/status`)).json()).indexes[0]
+  await expect.poll(readIndex).toMatchObject({
+    entries: 3,
+    duplicates: [{ member: 'tag', paths: ['firms/a/assets/1', 'firms/a/assets/2'] }],
+  })
+  await shop.state.patch('firms/a/assets/2', { note: 'can still be edited' })
+})
+
+test.each([{ index: inFolder }, { unique: { 'assets/*': ['$created:folder'] } }])(
+  ':folder is refused in %j',
+  (options) =>
+    expect(createServer(options)).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' }),
+)
