@@ -77,6 +77,13 @@ const USES = [
     test: 'test/features/accounts/mails.test.ts',
   },
   {
+    dependency: 'better-auth',
+    tried: '*',
+    file: 'src/features/accounts/server/import/oauth.ts',
+    sign: /internalAdapter: \{ findUserByEmail/,
+    test: 'test/features/accounts/import/oauth.test.ts',
+  },
+  {
     // Tried with 26. The range stays open, since the code does without this API.
     dependency: 'node',
     tried: '>=26',
@@ -97,6 +104,11 @@ const USES = [
 /** Each method of Node or a dependency that is replaced, with the check that shows whether the patch still works. */
 const PATCHES = [
   ['src/cli/file-output.ts', 'stream._write', 'test/cli/file-output.long.test.ts'],
+  [
+    'src/features/accounts/server/import/oauth.ts',
+    'internalAdapter.findUserByEmail',
+    'test/features/accounts/import/oauth.test.ts',
+  ],
   ['src/server/access/capacity.ts', 'reply.then', 'test/server/capacity.test.ts'],
   ['src/server/http/listener.ts', 'server.closeIdleConnections', 'test/server/stop.test.ts'],
   ['src/server/mount.ts', 'host.emit', 'test/server/mount.test.ts'],

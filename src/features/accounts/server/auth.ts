@@ -11,6 +11,7 @@ import { encryptionPlugin } from './encryption.ts'
 import { withGuests } from './guests.ts'
 import { hashingPlugin } from './hashing.ts'
 import { idsPlugin } from './ids.ts'
+import { importedOAuthPlugin } from './import/oauth.ts'
 import type { ImportedPasswords } from './import/passwords.ts'
 import { inviteLinksPlugin, type TeamApi } from './invite-links.ts'
 import type { MailFailures } from './mail-failures.ts'
@@ -90,6 +91,7 @@ export async function createAuth(
       callerPlugin(),
       idsPlugin(database.tables, secret),
       verificationPlugin(database.tables),
+      importedOAuthPlugin(database.tables),
       sessionsPlugin(tokens),
       suspensionsPlugin(database.tables),
       encryptionPlugin(secret),

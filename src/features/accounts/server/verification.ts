@@ -82,8 +82,9 @@ export function dropUnproven(
     const all = draft.having('account', 'userId', id)
     const account = all.filter((row) => !hasChosen(context, request?.headers, row))
     if (account.length === 0) return
-    // In an app without passwords, that would leave the user no way to sign in.
-    if (account.length === all.length && !context.options.emailAndPassword?.enabled)
+    // In an app without passwords, that would leave the user no way to sign in. An imported password is none there.
+    const dropsLastProvider = account.length === all.length && all.some(({ password }) => !password)
+    if (dropsLastProvider && !context.options.emailAndPassword?.enabled)
       throw new APIError('UNAUTHORIZED', SIGN_IN_REQUIRED)
     const remaining = () => ({
       session: draft.having('session', 'userId', id),
