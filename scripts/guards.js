@@ -26,7 +26,7 @@ export const GUARDS = {
       'src/features/accounts/server/hashing.ts',
       'src/features/accounts/server/import/{batch,checks,hashes,passwords}.ts',
       'src/features/accounts/client/account.ts',
-      'src/cli/admin/account-import/user.ts',
+      'src/cli/admin/account-import/{columns,status,user}.ts',
     ],
     tests: [
       'test/features/accounts/{access,addresses,codes,deletion,device,guests,move-guest,operator,options,suspensions}.test.ts',

@@ -14,7 +14,13 @@ import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { escapeLine, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
-import { delimiterNamed, encodingNamed } from '../transfer/text-flags.ts'
+import {
+  delimiterNamed,
+  encodingNamed,
+  list as names,
+  quoteOption,
+  TRIM_FLAG,
+} from '../transfer/text-flags.ts'
 import type { ImportFlags } from './account-import/import.ts'
 
 type Found = AccountView | DeletedAccount
@@ -54,8 +60,11 @@ export function addAccount(program: Command): void {
     .action(remove)
   add('import <file>', 'import users with their password hashes and teams, from CSV or JSON')
     .option('--verified', 'take all addresses as verified, whatever the file says')
+    .option('--ignore <fields>', 'leave out these fields, such as a status that bars nobody', names)
     .option('--firebase-config <file>', "a file with the hash_config of Firebase's console")
     .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
+    .addOption(quoteOption())
+    .option(...TRIM_FLAG)
     .option('--encoding <name>', 'of a file that is not UTF-8, such as windows-1252', encodingNamed)
     .option('--dry-run', 'check the file and show what it would do, write nothing')
     .action(async (file: string, flags: ImportFlags) =>

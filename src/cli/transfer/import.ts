@@ -4,7 +4,7 @@ import { counted, countOf } from '../../core/fleet/format.ts'
 import { Bookmark } from './import/bookmark.ts'
 import { batchesOf } from './import/batches.ts'
 import { ImportRequests } from './import/requests.ts'
-import { delimiterNamed, encodingNamed } from './text-flags.ts'
+import { delimiterNamed, encodingNamed, list, quoteOption, TRIM_FLAG } from './text-flags.ts'
 import { YES_FLAG } from '../confirm.ts'
 import { writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
@@ -18,6 +18,9 @@ interface RecordFlags {
   readonly boolean?: readonly string[]
   readonly decimal?: string
   readonly delimiter?: string
+  readonly quote?: 'double' | 'none'
+  readonly trim?: true
+  readonly collections?: readonly string[]
   readonly headerLine?: number
   readonly headings?: readonly string[]
   readonly skipLines?: readonly string[]
@@ -44,6 +47,9 @@ const RECORD_FLAGS = {
   boolean: '--boolean',
   decimal: '--decimal',
   delimiter: '--delimiter',
+  quote: '--quote',
+  trim: '--trim',
+  collections: '--collections',
   headerLine: '--header-line',
   headings: '--headings',
   skipLines: '--skip-lines',
@@ -98,6 +104,13 @@ export function addImport(program: Command): void {
     )
     .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 1-5,7,last', list)
     .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
+    .addOption(quoteOption())
+    .option(...TRIM_FLAG)
+    .option(
+      '--collections <names>',
+      'of a JSON object: the fields that hold records by their ids, as from Firestore, or none',
+      list,
+    )
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
     .option(
       '--encoding <name>',
@@ -130,10 +143,6 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   }
   const { importRecords } = await import('./import/records.ts')
   await importRecords(file, { ...flags, into }, new Remote(flags))
-}
-
-function list(text: string, before: readonly string[] = []): readonly string[] {
-  return [...before, ...text.split(',').map((name) => name.trim())]
 }
 
 function lineNumber(text: string): number {

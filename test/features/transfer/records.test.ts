@@ -13,6 +13,8 @@ function read(file: string, text: string, options: Partial<RecordOptions> = {}):
   )
 }
 
+const DOCUMENTS = '{"p":{\n"x":{"n":1}},\n"q":{"y":{}},"r":{}}'
+
 const entry = (fields: string) => `[{${fields},"created":1,"updated":0,"data":7}]`
 
 test.each<[file: string, text: string, options: Partial<RecordOptions>, found: string | RegExp]>([
@@ -37,6 +39,20 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.csv', 'a\n\x80', { encoding: 'Windows-1252' }, '2 a/* {"a":"€"}'],
   ['a.csv', 'sku\nA,x\nB,y', { id: 'sku' }, /^line 2 .*has no name in the header, which is line 1/],
   ['a.csv', 'id,2026\nx,1', {}, '2 a/x {"id":"x","2026":"1"}'],
+  // Quotes.
+  ['a.csv', 'a,b\n"x\r\ny",1\n\n"x, y"  ,2', {}, /^line 5 .*field 1 goes on after its .*--trim/],
+  ['a.csv', 'a   ,b\n"x, y" , "1" \nx   ,2', { trim: true }, /"x, y","b":"1"}; .*"a":"x","b"/],
+  ['a.csv', 'a,b\nx,"say "hi" now"', {}, /^line 2 .*field 2 goes on after its closing quote/],
+  ['a.csv', 'a,b\nx,"say "hi" now"', { trim: true }, /^line 2 .*field 2 goes on after/],
+  ['a.csv', 'a,b\n19" screen,"y" ', {}, /^line 2 .*field 2 goes on after its closing quote/],
+  ['a.csv', 'a,b\n19" screen,y ', {}, '2 a/* {"a":"19\\" screen","b":"y "}'],
+  ['a.tsv', 'a\tb\nx\t"\ny\t"\nz\tz', {}, /^line 2 .*--quote none.*--quote double/],
+  ['a.tsv', 'a\tb\nx\t"\ny\t"', { quote: 'none' }, /^2 .*"x","b":"\\""}; 3 .*"y","b":"\\""}$/],
+  ['a.tsv', 'a\tb\nx\t"big\ny\t19" wide', {}, /^line 2 .*closing quote.*--quote none/],
+  ['a.tsv', 'a\tb\nx\ty\ny\t"big', {}, /^line 3 .*never closed.*--quote none/],
+  ['a.tsv', 'a\tb\nx\t"y\nz"', {}, '2 a/* {"a":"x","b":"y\\nz"}'],
+  ['a.tsv', 'a\tb\nx\t"y\tz"', { quote: 'double' }, '2 a/* {"a":"x","b":"y\\tz"}'],
+  ['a.tsv', '$path\tb\nx/1\t"y\tz"', {}, '2 a/1 {"b":"y\\tz"}'],
   // Lines that only look like units or totals.
   ['a.csv', 'a,b\nkg,m', {}, '2 a/* {"a":"kg","b":"m"}'],
   ['a.csv', 'a\nkg\nm', {}, '2 a/* {"a":"kg"}; 3 a/* {"a":"m"}'],
@@ -85,6 +101,22 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.json', '{"n":1,\n"p":[\n{"id":1}]}', { into: '*' }, '1 n 1; 3 p/1 {"id":1}'],
   ['a.json', '{"p":\n[', { into: '*' }, /^line 2 /],
   ['a.json', '[{"id":1}]', { into: '*' }, '1 1 {"id":1}'],
+  ['a.json', '[{"id":1},\n{"id":2,"id":3}]', {}, /^line 2 .*two fields are named 'id'/],
+  ['a.json', '{"x":{"n":1},"x":{"n":2}}', {}, /two fields are named 'x'/],
+  // A sequence of values.
+  ['a.json', '{\n"id":1}\n{\n"id":"}{"\n}\n', {}, '1 a/1 {\n"id":1}; 3 a/}{ {\n"id":"}{"\n}'],
+  ['a.jsonl', '{\n"id":1}{"id":2}', { into: '*' }, '1 1 {\n"id":1}; 2 2 {"id":2}'],
+  ['a.json', '{\n"id":1}\n{\n"id":', {}, /^line 4 .*expected a value/],
+  ['a.json', '{\n"id":1}\n{}\n,{}', {}, /^line 4 .*not JSON/],
+  // Documents by their ids.
+  ['a.json', DOCUMENTS, { into: '*' }, /entry p, or the collection p\/\*.*--collections.*: p, q;/],
+  ['a.json', DOCUMENTS, {}, /entry a\/p, or the collection a\/p\/\*/],
+  ['a.json', DOCUMENTS, { into: '*', collections: ['p'] }, '2 p/x {"n":1}; 3 q {"y":{}}; 3 r {}'],
+  ['a.json', DOCUMENTS, { collections: ['p', 'q', 'r'] }, '2 a/p/x {"n":1}; 3 a/q/y {}'],
+  ['a.json', DOCUMENTS, { collections: ['none'] }, /^1 a\/p .*; 3 a\/q .*; 3 a\/r {}$/s],
+  ['a.json', DOCUMENTS, { collections: ['s'] }, /'--collections' can't be s/],
+  ['a.json', '{"p":{"x":{}},"q":{"n":1}}', {}, '1 a/p {"x":{}}; 1 a/q {"n":1}'],
+  ['a.json', '{"p":{"n":1,"x":{}}}', { into: '*' }, '1 p {"n":1,"x":{}}'],
   ['a.ndjson', '{"id":1}\r\n\r\n[2]\r\n', {}, '1 a/1 {"id":1}; 3 a/* [2]'],
 ])('%s with %j and %j gives %s', async (file, text, options, found) => {
   const said = await read(file, text, options)

@@ -43,8 +43,8 @@ const collection = fc
     return fc.oneof(fc.array(whole), fc.array(partial), fc.array(fc.oneof(partial, value)))
   })
 
-async function read(bytes: Buffer, file: string) {
-  const records = await pathRecords(bytes, file, { into: 'a/*', note() {} })
+async function read(bytes: Buffer, file: string, quote?: 'double') {
+  const records = await pathRecords(bytes, file, { into: 'a/*', quote, note() {} })
   return records.map(({ path, data }) => ({ path, data: JSON.parse(data) as unknown }))
 }
 
@@ -76,7 +76,10 @@ test('any table of texts is read alike from each format', async () => {
       ['a.json', JSON.stringify(records)],
       ['a.ndjson', records.map((record) => JSON.stringify(record)).join('\n')],
     ] as const) {
-      expect(await read(Buffer.from(content), file)).toEqual(
+      // A tab in a cell of TSV looks like the swallowed cells of a file that quotes nothing.
+      const isUnclear = content === csv('\t') && pairs.flat().join().includes('\t')
+      if (isUnclear) await expect(read(Buffer.from(content), file)).rejects.toThrow('--quote')
+      expect(await read(Buffer.from(content), file, isUnclear ? 'double' : undefined)).toEqual(
         records.map((data) => ({ path: `a/${data.id}`, data })),
       )
     }

@@ -53,8 +53,9 @@ export async function importAccounts(file: string, flags: ImportFlags): Promise<
   process.exitCode = 1
 }
 
-function describeFile({ columns, users }: UserFile): void {
+function describeFile({ columns, ignored, users }: UserFile): void {
   writeErr(`fields: ${escapeLine(Object.values(columns).flat().join(', '))}\n`)
+  if (ignored.length > 0) writeErr(`ignored fields: ${escapeLine(ignored.join(', '))}\n`)
   const note = (applies: (user: ImportedUser) => boolean, text: string): void => {
     const { length } = users.filter(({ user }) => applies(user))
     if (length > 0) writeErr(`${counted(length, 'user')} ${text}\n`)

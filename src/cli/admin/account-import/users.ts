@@ -1,14 +1,25 @@
-import { isDeepStrictEqual } from 'node:util'
 import { excerpt } from '../../../core/errors/excerpt.ts'
 import type { ImportedTeam, ImportedUser } from '../../../features/accounts/import-api.ts'
 import { lineFault } from '../../transfer/import/row.ts'
-import { chooseColumns, type Columns } from './columns.ts'
+import { type Choice, chooseColumns } from './columns.ts'
+import { FieldFault, RecordFault } from './faults.ts'
 import { readFirebaseConfig } from './firebase.ts'
 import { type ReadFlags, readUserRecords, type Refusal } from './records.ts'
-import { parseUser, RecordFault } from './user.ts'
+import { parseUser } from './user.ts'
+
+/** The parts in which the rows of one user must agree, with their words in a message. */
+const PARTS = [
+  ['id', 'id'],
+  ['email', 'address'],
+  ['name', 'name'],
+  ['emailVerified', 'verification'],
+  ['suspended', 'suspension'],
+  ['passwordHash', 'password'],
+] as const
 
 export interface FileFlags extends ReadFlags {
   readonly verified?: true
+  readonly ignore?: readonly string[]
   readonly firebaseConfig?: string
 }
 
@@ -17,8 +28,7 @@ export interface UserLine {
   readonly user: ImportedUser
 }
 
-export interface UserFile {
-  readonly columns: Columns
+export interface UserFile extends Choice {
   readonly users: readonly UserLine[]
   readonly refusals: readonly Refusal[]
   /** The number of users whom the other system has deleted. */
@@ -35,13 +45,7 @@ export async function readUsers(file: string, flags: FileFlags): Promise<UserFil
   const all = await readUserRecords(file, flags)
   const records = all.filter((record) => 'fields' in record)
   const refusals = all.filter((record) => 'why' in record)
-  const columns = chooseColumns(records)
-  if (records.length > 0 && columns.email.length === 0)
-    throw lineFault(
-      file,
-      1,
-      "no field is named 'email'; CSV needs a header, so export JSON from Firebase",
-    )
+  const { columns, ignored } = chooseColumns(records, file, flags.ignore ?? [])
   const lines: UserLine[] = []
   let deleted = 0
   for (const record of records) {
@@ -50,13 +54,15 @@ export async function readUsers(file: string, flags: FileFlags): Promise<UserFil
       if (user) lines.push({ line: record.line, user })
       else deleted++
     } catch (error) {
+      if (error instanceof FieldFault) throw lineFault(file, record.line, error.message)
       if (!(error instanceof RecordFault)) throw error
       refusals.push({ line: record.line, why: error.message })
     }
   }
   assertSeparateIds(lines, file)
   const merged = mergeRepeats(lines)
-  return { columns, users: merged.users, refusals: [...refusals, ...merged.refusals], deleted }
+  const allRefusals = [...refusals, ...merged.refusals]
+  return { columns, ignored, users: merged.users, refusals: allRefusals, deleted }
 }
 
 /** Tables with serial ids have a user 1 and a team 1. The node would take whichever comes first, and for good. */
@@ -71,29 +77,35 @@ function assertSeparateIds(lines: readonly UserLine[], file: string): void {
   }
 }
 
-/** Merges the rows that a join gives for each team of a user. Refuses all rows that disagree, since any may be right. */
+/**
+ * Merges the rows that a join gives for each team of a user, or for each way to sign in. Refuses all rows that disagree,
+ * since any may be right.
+ */
 function mergeRepeats(lines: readonly UserLine[]): { users: UserLine[]; refusals: Refusal[] } {
   const byEmail = Map.groupBy(lines, ({ user }) => user.email)
   const byId = Map.groupBy(lines, ({ user }) => user.id ?? user.email)
   const users: UserLine[] = []
   const refusals: Refusal[] = []
   for (const own of byEmail.values()) {
-    const { line, user } = own[0]!
+    const { line, user } = own.find((each) => each.user.passwordHash !== undefined) ?? own[0]!
     const related = [...own, ...byId.get(user.id ?? user.email)!]
-    const rival = related.find((other) => !isSameUser(other.user, user))
+    const rival = related.find((other) => findDifference(user, other.user) !== undefined)
     if (rival === undefined) {
       const teams = mergeTeams(own.flatMap((each) => each.user.teams ?? []))
       users.push({ line, user: { ...user, teams } })
       continue
     }
-    const why = `lines ${line} and ${rival.line} have the same id or address, but differ`
+    const part = findDifference(user, rival.user)!
+    const why = `lines ${line} and ${rival.line} have the same id or address, but differ in the ${part}`
     for (const each of own) refusals.push({ line: each.line, why })
   }
   return { users, refusals }
 }
 
-function isSameUser(a: ImportedUser, b: ImportedUser): boolean {
-  return a === b || isDeepStrictEqual({ ...a, teams: [] }, { ...b, teams: [] })
+/** Names a part in which another row contradicts the user. The row of an OAuth provider has no password. */
+function findDifference(user: ImportedUser, row: ImportedUser): string | undefined {
+  const other = { ...row, passwordHash: row.passwordHash ?? user.passwordHash }
+  return PARTS.find(([part]) => user[part] !== other[part])?.[1]
 }
 
 function mergeTeams(teams: readonly ImportedTeam[]): ImportedTeam[] {

@@ -1,15 +1,17 @@
 import { skerryError } from '../../../core/errors.ts'
-import { csvLines } from './csv.ts'
+import { csvLines, type Dialect } from './csv.ts'
 import { unguarded } from '../../../core/csv/csv-cell.ts'
+import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { isExport } from './layout.ts'
 import { assertNoPrintout } from './printouts.ts'
 import { lineFault, type Row, type TableLine } from './row.ts'
 import { decodeFile } from './source.ts'
 import { type TableOptions, tableRows } from './table.ts'
 
-export interface ReadOptions extends Omit<TableOptions, 'favoursPoint'> {
+export interface ReadOptions extends Omit<TableOptions, 'favoursPoint'>, Dialect {
   readonly encoding?: string | undefined
-  readonly delimiter?: string | undefined
+  /** The fields of a JSON object that hold records by their ids; `none` if no field does. */
+  readonly collections?: readonly string[] | undefined
   /** The sheet of a workbook; by default the only visible one that is not empty. */
   readonly sheet?: string | undefined
 }
@@ -25,6 +27,9 @@ const FLAGS = [
   ['headings', '--headings', 'a table'],
   ['skipLines', '--skip-lines', 'a table'],
   ['delimiter', '--delimiter', 'CSV'],
+  ['quote', '--quote', 'CSV'],
+  ['trim', '--trim', 'CSV'],
+  ['collections', '--collections', 'JSON'],
   ['sheet', '--sheet', 'a workbook'],
   ['encoding', '--encoding', 'a text file'],
 ] as const
@@ -47,12 +52,13 @@ export async function contentsOf(
   const text = decodeFile(bytes, file, reading.encoding)
   if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
   if (isJson(text, file)) {
-    assertFlagsFit(reading, 'a text file')
+    assertFlagsFit(reading, 'a text file', 'JSON')
     return text
   }
   assertFlagsFit(reading, 'a text file', 'a table', 'CSV')
   if (reading.delimiter === undefined) assertNoPrintout(text, file)
-  const { lines, delimiter } = csvLines(text, file, reading.delimiter)
+  const { quote = text.startsWith(PATH_HEADING) ? 'double' : undefined } = reading
+  const { lines, delimiter } = csvLines(text, file, { ...reading, quote })
   // Programs that write decimal commas put semicolons between fields.
   const favoursPoint = delimiter === ',' || (delimiter === '\t' && lines.some(isExport))
   return tableRows(withoutGuards(lines, reading), file, { ...reading, favoursPoint })

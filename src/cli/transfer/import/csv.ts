@@ -1,6 +1,4 @@
 import { CsvError, type Options, parse } from 'csv-parse/sync'
-import { inQuotes } from '../../../core/csv/csv-cell.ts'
-import { excerpt } from '../../../core/errors/excerpt.ts'
 import { type TableLine, lineFault } from './row.ts'
 
 const DELIMITERS = [',', ';', '\t', '|']
@@ -22,10 +20,31 @@ const LENIENT: Options = {
   skip_records_with_empty_values: true,
 }
 
+const QUOTE_FAULTS: Partial<Record<CsvError['code'], string>> = {
+  INVALID_OPENING_QUOTE: 'has a space before its quotes; if the columns are aligned, pass --trim',
+  CSV_INVALID_CLOSING_QUOTE:
+    'goes on after its closing quote; if the columns are aligned, pass --trim',
+  CSV_QUOTE_NOT_CLOSED: 'has a quote that is never closed',
+}
+const TEXT_AFTER_QUOTE = 'goes on after its closing quote'
+
+const QUOTED_TAB =
+  'a quoted field has a tab, so it may have swallowed other fields or rows; ' +
+  'pass --quote none if the quotation marks are text, or else --quote double'
+
 /** The lines that a delimiter splits, and the most that it splits into equally many fields. */
 interface Score {
   readonly split: number
   readonly alike: number
+}
+
+/** What the user has said of a file's syntax. */
+export interface Dialect {
+  readonly delimiter?: string | undefined
+  /** With `none`, a quotation mark is a character like any other. */
+  readonly quote?: 'double' | 'none' | undefined
+  /** True drops the spaces around each field. */
+  readonly trim?: boolean | undefined
 }
 
 export interface Csv {
@@ -35,45 +54,68 @@ export interface Csv {
 
 /**
  * Parses CSV or TSV as spreadsheets save it.
- * @param named the delimiter, if the user has named it
  * @throws SKERRY_FILE_INVALID naming the line
  */
-export function csvLines(text: string, file: string, named: string | undefined): Csv {
+export function csvLines(text: string, file: string, dialect: Dialect): Csv {
   const separator = SEPARATOR_LINE.exec(text)
   const table = separator === null ? text : text.slice(separator[0].length)
   const lines: TableLine[] = []
   let ended = separator === null ? 0 : 1
   // The parser counts a CRLF inside a field as two lines.
   let surplus = separator === null ? 0 : -1
-  const delimiter = named ?? separator?.[1] ?? delimiterOf(table, file)
+  const delimiter = dialect.delimiter ?? separator?.[1] ?? delimiterOf(table, file)
   const bytes = Buffer.from(table)
-  let start = 0
+  const options: Options = {
+    ...LENIENT,
+    delimiter,
+    quote: dialect.quote !== 'none',
+    ltrim: dialect.trim === true || isSpaced(table, delimiter),
+    rtrim: dialect.trim === true,
+  }
+  assertQuoting(bytes, options, file, ended + 1)
+  const mayBeUnquoted = delimiter === '\t' && dialect.quote === undefined
+  parse(bytes, {
+    ...options,
+    on_record: (cells: string[], { lines: read }) => {
+      const all = cells.join()
+      surplus += all.match(/\r\n/g)?.length ?? 0
+      ended = read - surplus
+      const line = ended - (all.match(/\r\n|\r|\n/g)?.length ?? 0)
+      // Many programs quote nothing in TSV. Two of their quotation marks are valid syntax, and swallow all between them.
+      if (mayBeUnquoted && all.includes('\t')) throw lineFault(file, line, QUOTED_TAB)
+      lines.push({ line, cells: cells.map(plainCell) })
+      return null
+    },
+  })
+  return { lines, delimiter }
+}
+
+/**
+ * Has the strict parser check the quotes, since `relax_quotes` also takes a misquoted field, with its quotes. Only a
+ * quote after other text passes, as in `19" screen`.
+ * @param firstLine the line of the file at which `bytes` begin
+ */
+function assertQuoting(bytes: Buffer, options: Options, file: string, firstLine: number): void {
   try {
     parse(bytes, {
-      ...LENIENT,
-      delimiter,
-      ltrim: isSpaced(table, delimiter),
-      on_record: (cells: string[], { lines: read, bytes: end }) => {
-        const all = cells.join()
-        surplus += all.match(/\r\n/g)?.length ?? 0
-        ended = read - surplus
-        const line = ended - (all.match(/\r\n|\r|\n/g)?.length ?? 0)
-        const misquoted = cells.findIndex(
-          (cell) => /^\s+"/.test(cell) && !bytes.subarray(start, end).includes(inQuotes(cell)),
-        )
-        if (misquoted >= 0) {
-          throw lineFault(file, line, `field ${misquoted + 1} has a space before its quotes`)
-        }
-        start = end
-        lines.push({ line, cells: cells.map(plainCell) })
-        return null
+      ...options,
+      relax_quotes: false,
+      skip_records_with_error: true,
+      on_skip(error) {
+        if (error?.code === 'INVALID_OPENING_QUOTE' && String(error['field']).trim() !== '') return
+        throw error!
       },
+      on_record: () => null,
     })
   } catch (error) {
     if (!(error instanceof CsvError)) throw error
-    throw lineFault(file, ended + 1, excerpt(error.message))
+    // The parser has counted the bytes up to the field, and its message may quote a password.
+    const before = bytes.toString('latin1', 0, bytes.indexOf('"', error['bytes'] as number))
+    const line = firstLine + (before.match(/\r\n|\r|\n/g)?.length ?? 0)
+    const why = QUOTE_FAULTS[error.code] ?? TEXT_AFTER_QUOTE
+    const advice = 'if the file quotes nothing, pass --quote none'
+    throw lineFault(file, line, `field ${(error['index'] as number) + 1} ${why}; ${advice}`)
   }
-  return { lines, delimiter }
 }
 
 /** Unwraps `="007"` to `007`. Programs write this to keep Excel from reading text as a number. */

@@ -1,6 +1,14 @@
 import { excerpt } from '../../../core/errors/excerpt.ts'
 import { type Fault, faultOf } from '../../../core/json-syntax.ts'
-import { elementsIn, jsonKind, fieldsIn } from '../../../core/json.ts'
+import {
+  countFields,
+  elementsIn,
+  fieldsIn,
+  jsonKind,
+  partsIn,
+  skipSpace,
+  valueEnd,
+} from '../../../core/json.ts'
 import { assertNoDeletion, assertNoSqlEntries, isJson } from './printouts.ts'
 import { exportedFrom, lastWriteOf, lineFault, type Row } from './row.ts'
 
@@ -19,25 +27,27 @@ const ALLOWED_ENTRY_FIELDS = new Set([
 const ROUNDING_NS = 256n
 
 /**
- * Reads the records of a JSON array, an object of records, or NDJSON.
+ * Reads the records of a JSON array, an object of records, NDJSON, or a sequence of indented objects.
  * @param idField an object with an id in this field is a single record
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function jsonRows(text: string, file: string, idField?: string): Row[] {
   const isNamed = /\.(ndjson|jsonl)(\.gz)?$/i.test(file)
-  if (isNdjson(text) || (isNamed && !isArray(text))) return lineRows(text, file)
+  if (isNdjson(text)) return lineRows(text, file)
+  if (isSequence(text)) return sequenceRows(text, file)
+  if (isNamed && !isArray(text)) return lineRows(text, file)
   assertWhole(text, file)
   if (jsonKind(text) === 'array') {
     assertNoSqlEntries(elementsIn(text), file)
-    return elementRows(text, 1)
+    return elementRows(text, 1, file)
   }
   if (jsonKind(text) !== 'object') throw lineFault(file, 1, 'an array or object is expected')
   const fields = fieldsIn(text)
   if (fields.size === 0) throw lineFault(file, 1, 'it has no record; an empty list is []')
   const id = idField && fields.get(idField)
   const hasId = id && (jsonKind(id) !== 'object' || mongoId(id) !== undefined)
-  if (hasId || isEntry(fields)) return [rowOf(text, 1)]
-  return fieldRows(text).map((row) => {
+  if (hasId || isEntry(fields)) return [rowOf(text, 1, file)]
+  return fieldRows(text, 1, file).map((row) => {
     if (jsonKind(row.data) === 'object') return row
     const advice = "put a single record into [ ]; with --into '*' fields may be collections"
     throw lineFault(file, row.line, `'${excerpt(row.key!)}' is not a record; ${advice}`)
@@ -49,16 +59,16 @@ export function jsonRows(text: string, file: string, idField?: string): Row[] {
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function collectionsIn(text: string, file: string): Row[] | undefined {
-  if (jsonKind(text) !== 'object' || isNdjson(text)) return undefined
+  if (jsonKind(text) !== 'object' || isNdjson(text) || isSequence(text)) return undefined
   assertWhole(text, file)
   const fields = fieldsIn(text)
-  return fields.size === 0 || isEntry(fields) ? undefined : fieldRows(text)
+  return fields.size === 0 || isEntry(fields) ? undefined : fieldRows(text, 1, file)
 }
 
 /** Splits an array into rows with line numbers; the array begins at `line`. */
-export function elementRows(text: string, line: number): Row[] {
+export function elementRows(text: string, line: number, file: string): Row[] {
   const lineAt = lineCounter(text, line)
-  return elementsIn(text).map((element) => rowOf(element, lineAt(element)))
+  return elementsIn(text).map((element) => rowOf(element, lineAt(element), file))
 }
 
 /** Reads an ObjectId, integer or UUID in MongoDB's Extended JSON, such as `{"$oid":"65a…"}`; else undefined. */
@@ -75,9 +85,40 @@ export function mongoId(json: string): string | undefined {
   return /^(.{8})(.{4})(.{4})(.{4})(.{12})$/.exec(hex)?.slice(1).join('-')
 }
 
-function fieldRows(text: string): Row[] {
+/** Splits an object into rows with line numbers; the object begins at `line`. */
+export function fieldRows(text: string, line: number, file: string): Row[] {
+  const lineAt = lineCounter(text, line)
+  const fields = uniqueFields(text, line, file)
+  return [...fields].map(([key, data]) => ({ key, data, line: lineAt(data) }))
+}
+
+/** Refuses a repeated name, as the `id` of a join, since either value may be the one that is meant. */
+function uniqueFields(text: string, line: number, file: string): Map<string, string> {
+  const fields = fieldsIn(text)
+  if (countFields(text, fields.size) === fields.size) return fields
+  const unseen = new Set(fields.keys())
+  const [name] = partsIn(text).find(([each]) => !unseen.delete(each))!
+  throw lineFault(
+    file,
+    line,
+    `two fields are named '${excerpt(name)}'; rename one, or leave it out`,
+  )
+}
+
+/** Reads one value after another, as `mongoexport --pretty` and `jq` print them. */
+function sequenceRows(text: string, file: string): Row[] {
+  const rows: Row[] = []
   const lineAt = lineCounter(text, 1)
-  return [...fieldsIn(text)].map(([key, data]) => ({ key, data, line: lineAt(data) }))
+  for (let at = skipSpace(text, 0); at < text.length;) {
+    // A stray comma is no value, and is refused as a text of one character.
+    const value = text.slice(at, Math.max(valueEnd(text, at), at + 1))
+    const line = lineAt(value)
+    const fault = faultOf(value)
+    if (fault !== undefined) throw lineFault(file, line + fault.line - 1, describeFault(fault))
+    rows.push(rowOf(value, line, file))
+    at = skipSpace(text, at + value.length)
+  }
+  return rows
 }
 
 function lineRows(text: string, file: string): Row[] {
@@ -86,7 +127,7 @@ function lineRows(text: string, file: string): Row[] {
     if (line.trim() === '') continue
     const fault = faultOf(line)
     if (fault !== undefined) throw lineFault(file, at + 1, describeFault(fault))
-    const row = rowOf(line.trim(), at + 1)
+    const row = rowOf(line.trim(), at + 1, file)
     assertNoDeletion(row, file)
     rows.push(row)
   }
@@ -94,8 +135,8 @@ function lineRows(text: string, file: string): Row[] {
 }
 
 /** Makes a row of a JSON value. An exported entry is unwrapped to its data. */
-function rowOf(text: string, line: number): Row {
-  const fields = jsonKind(text) === 'object' ? fieldsIn(text) : undefined
+function rowOf(text: string, line: number, file: string): Row {
+  const fields = jsonKind(text) === 'object' ? uniqueFields(text, line, file) : undefined
   if (fields === undefined || !isEntry(fields)) return { line, data: text }
   const path = JSON.parse(fields.get('path')!) as string
   return {
@@ -128,6 +169,12 @@ function isEntry(fields: ReadonlyMap<string, string>): boolean {
 function isNdjson(text: string): boolean {
   const [first = '', second] = text.split('\n').filter((line) => line.trim() !== '')
   return second !== undefined && isJson(first)
+}
+
+/** True if an object follows the first one. */
+function isSequence(text: string): boolean {
+  const start = skipSpace(text, 0)
+  return text[start] === '{' && text[skipSpace(text, valueEnd(text, start))] === '{'
 }
 
 /** True if the whole text is one array, which some programs save as `.ndjson`. */

@@ -1,10 +1,11 @@
 import { excerpt } from '../../../core/errors/excerpt.ts'
-import { jsonKind, fieldsIn } from '../../../core/json.ts'
+import { elementsIn, jsonKind, fieldsIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
 import type { ExportedVersion } from '../../../core/csv/headings.ts'
 import { contentsOf, type ReadOptions } from './contents.ts'
 import { SCIENTIFIC } from './damage.ts'
-import { collectionsIn, elementRows, jsonRows, mongoId } from './json.ts'
+import { findDocumentCollections } from './documents.ts'
+import { collectionsIn, elementRows, fieldRows, jsonRows, mongoId } from './json.ts'
 import { lineFault, type Row } from './row.ts'
 
 export interface PathRecord {
@@ -44,17 +45,21 @@ export async function pathRecords(
   const text = await contentsOf(bytes, file, options)
   if (typeof text !== 'string') return assigner.all(text)
   const collections = options.into === '*' ? collectionsIn(text, file) : undefined
-  if (collections === undefined) return assigner.all(jsonRows(text, file, options.id))
-  return collections.flatMap((row) => {
-    const path = assigner.pathOf(row.line, '*', row.key!)
-    if (!isCollection(row.data)) return [{ line: row.line, path, data: row.data }]
-    return assigner.all(elementRows(row.data, row.line), `${path}/*`)
+  const rows = collections ?? jsonRows(text, file, options.id)
+  const ofDocuments = findDocumentCollections(rows, file, options)
+  if (collections === undefined && ofDocuments.size === 0) return assigner.all(rows)
+  return rows.flatMap((row) => {
+    const { line, data } = row
+    const path = assigner.pathOf(line, options.into, row.key!)
+    if (ofDocuments.has(row)) return assigner.all(fieldRows(data, line, file), `${path}/*`)
+    if (!isCollection(data)) return [{ line, path, data }]
+    return assigner.all(elementRows(data, line, file), `${path}/*`)
   })
 }
 
 /** True for an array of objects, which json-server treats as a collection. */
 function isCollection(data: string): boolean {
-  return jsonKind(data) === 'array' && elementRows(data, 1).every((row) => isRecord(row.data))
+  return jsonKind(data) === 'array' && elementsIn(data).every(isRecord)
 }
 
 function isRecord(data: string): boolean {

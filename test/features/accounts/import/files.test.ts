@@ -65,7 +65,7 @@ test('numeric ids keep their digits, and a rounded one is refused', async () => 
 
 test.each([
   ['', 'the file is empty'],
-  ['u1,ada@example.com\nu2,bob@example.com', "no field is named 'email'"],
+  ['u1,ada@example.com\nu2,bob@example.com', 'CSV needs a header'],
   ['id,email,id\n1,ada@example.com,2', "two columns are named 'id'"],
   ['{"email":"ada@example.com"}\n{"email":', 'line 2 of'],
 ])('the file %j is refused whole', async (text, why) => {
@@ -99,6 +99,13 @@ test("Firebase's JSON needs the project's parameters, and a repetition corrects 
   expect(await ada.tryPassword('user1password')).toBe(401)
   await importWith(config(8))
   expect((await ada.signIn('user1password')).id).toBe('kYi4')
+})
+
+test("the salt of Firebase's Admin SDK gets the advice that keeps the passwords", async () => {
+  const user = { uid: 'u1', email: ADA.email, passwordHash: 'aGFzaA==', passwordSalt: 'c2FsdA==' }
+  expect(await usersIn(JSON.stringify([user]))).toEqual([
+    { line: 1, why: 'its hash has a separate salt; for Firebase, pass --firebase-config' },
+  ])
 })
 
 test('a node without accounts says why it imports nothing', async () => {

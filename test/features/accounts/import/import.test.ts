@@ -123,10 +123,10 @@ test.for(['0001-01-01T00:00:00Z', '1970-01-01 00:00:00'])(
   'the zero time %s neither verifies nor drops a user',
   async (zero) => {
     const app = await startApp()
-    const users = [userNamed('a', { emailVerified: zero }), userNamed('b', { deleted_at: zero })]
-    const { stderr } = await importUsers(app, users)
-    expect(stderr).toContain("line 1: its 'emailVerified' is neither")
-    expect(stderr).toContain("line 2: its 'deleted_at' is neither")
+    for (const name of ['emailVerified', 'deleted_at']) {
+      const result = await importUsers(app, [userNamed('a', { [name]: zero })])
+      expect(result).toMatchObject(failure(`its '${name}' is neither`))
+    }
   },
 )
 
@@ -155,10 +155,13 @@ test('each bad line is named and changes nothing, and the others are imported', 
     [userNamed('j', { teams: '*' }), "its team '*' is invalid"],
     [userNamed('k', { teams: 'first' }), "its team 'first' has the id of a user"],
     [userNamed('l', { teams: [{ team: 'east' }] }), 'write its teams as'],
-    [userNamed('m', { emailVerified: 'maybe' }), "its 'emailVerified' is neither"],
+    [userNamed('m', { id: '9.0072E+15' }), 'a spreadsheet has rounded its id'],
     [userNamed('n', { name: 'n'.repeat(300_000) }), 'it has more than 262144 bytes'],
     [userNamed('o'), 'lines 19 and 20 have the same id or address'],
-    [userNamed('o', { passwordHash: NEWER_HASH }), 'lines 19 and 20 have the same id or address'],
+    [
+      userNamed('o', { passwordHash: NEWER_HASH }),
+      'lines 19 and 20 have the same id or address, but differ in the password',
+    ],
   ]
   const good = userNamed('good', { teams: 'north:owner' })
   const { code, stdout, stderr } = await importUsers(app, [...bad.map(([user]) => user), good])
