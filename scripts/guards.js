@@ -107,11 +107,13 @@ export const GUARDS = {
   },
   permissions: {
     files: [
-      'src/server/tokens/{permissions,conditional,pitfalls}.ts',
-      'src/server/access/{access,readable,redaction,policy}.ts',
+      'src/server/tokens/{permissions,conditional,pitfalls,hidden}.ts',
+      'src/server/access/{access,readable,redaction,policy,hidden}.ts',
+      'src/state/rules/hidden-fields.ts',
     ],
     tests: [
       'test/server/tokens/{permissions,conditions,history,pitfalls,operators,withdrawn,expiry,file}.test.ts',
+      'test/server/tokens/hide/{reads,writes,devices,checker.seeds}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/state/write-guard.test.ts',

@@ -9,6 +9,7 @@ interface Permission {
   readonly paths?: readonly string[]
   readonly where?: object
   readonly fields?: readonly string[]
+  readonly hide?: readonly string[]
 }
 
 interface Role {
@@ -80,7 +81,7 @@ function Permissions({ permissions }: { permissions: readonly Permission[] }) {
   return (
     <td>
       {permissions.length === 0 && 'nothing'}
-      {permissions.map(({ verbs, paths, where, fields }, at) => (
+      {permissions.map(({ verbs, paths, where, fields, hide }, at) => (
         <div class="permission" key={at}>
           <span>{verbs.join(', ') || 'nothing'}</span> <span class="quiet">on</span>{' '}
           {paths ? (
@@ -97,6 +98,12 @@ function Permissions({ permissions }: { permissions: readonly Permission[] }) {
             <>
               {' '}
               <span class="quiet">where</span> <Keys keys={[visible(JSON.stringify(where))]} />
+            </>
+          )}
+          {hide && (
+            <>
+              {' '}
+              <span class="quiet">hiding</span> <Keys keys={hide.map(visible)} />
             </>
           )}
           {fields && (

@@ -25,6 +25,16 @@ export async function waysThatTell(
   leak: RegExp,
   more: readonly string[] = [],
 ): Promise<string[]> {
+  const answers = await collectAnswers(node, name, more)
+  return [...answers].filter(([, answer]) => leak.test(answer)).map(([way]) => way)
+}
+
+/** Asks on each of those ways, and returns the answers by way. */
+export async function collectAnswers(
+  node: Server,
+  name: string,
+  more: readonly string[] = [],
+): Promise<Map<string, string>> {
   const caller = new Caller(node, name)
   const answers = new Map<string, string>()
   const pages =
@@ -42,7 +52,7 @@ export async function waysThatTell(
     for (const op of OPERATIONS)
       if (op !== 'unwatch') answers.set(`${op} ${path}`, await caller.tell(op, path))
   }
-  return [...answers].filter(([, answer]) => leak.test(answer)).map(([way]) => way)
+  return answers
 }
 
 function targetsOf(route: string): string[] {

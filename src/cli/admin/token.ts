@@ -103,12 +103,13 @@ async function list({ tokenFile }: FileFlags): Promise<void> {
 }
 
 function permissionsText({ roles = [], rights = [] }: TokenRecord): string {
-  const own = rights.map(({ verbs, paths = ['**'], where, fields }) =>
+  const own = rights.map(({ verbs, paths = ['**'], where, fields, hide }) =>
     [
       verbs.join(),
       ...paths,
       where && `where ${JSON.stringify(where)}`,
       fields && `fields ${fields.join()}`,
+      hide && `hide ${hide.join()}`,
     ]
       .filter(Boolean)
       .join(' '),

@@ -14,6 +14,8 @@ export interface Bearer {
   /** True if the bearer must not learn which files are in the entries that it may write. */
   readonly isRestricted?: boolean
   readonly isLeader?: boolean
+  /** True if an action writes for the bearer. */
+  readonly isEffect?: boolean
   /** True if an operator has written the bearer's copy of a lost entry. */
   readonly isTrusted?: true
 }

@@ -54,7 +54,7 @@ export interface Principal {
   may(verb: Verb, pattern: string): boolean
   /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */
   paths?(verb: Verb): readonly string[]
-  /** Lists the permissions with `where` or `fields` that overlap the pattern. Neither `may` nor `paths` counts them. */
+  /** Lists the permissions with `where`, `fields` or `hide` that overlap the pattern. `may` and `paths` ignore them. */
   conditions?(verb: Verb, pattern: string): readonly ConditionalPermission[]
 }
 
@@ -112,6 +112,8 @@ export interface TokenAuthenticator extends Authenticator {
   differingIdOf(name: string): string | undefined
   /** True if the caller with this name is known to have no access any more, as after a suspension or a removal. */
   hasLostAccess(name: string): boolean
+  /** Lists the fields at a path that any permission hides, whoever holds it. */
+  listHiddenByAny(path: string): readonly string[]
   follow(open: Open): Session
   /** Aborts an unfinished HTTP response when its token becomes invalid. `answers` lists the unfinished responses. */
   followAnswers(answers: () => Iterable<Open>): void

@@ -1,7 +1,9 @@
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, entryJson } from '../../core/entry.ts'
+import { findHidingScopes } from '../../state/rules/hidden-fields.ts'
 import type { State } from '../../state/state.ts'
 import { ClockCache } from '../../store/reads/cache.ts'
+import type { Principal } from '../access/access.ts'
 import { etagOf } from './conditions.ts'
 
 /** The size limit of the response cache, in characters. Small responses take several bytes for each. */
@@ -24,11 +26,12 @@ export class Answers {
   }
 
   /** Returns the response body and ETag for an entry, from the cache if the entry has not changed. */
-  of(entry: Entry): Answer {
-    const kept = this.#cache.get(entry.path)
+  of(entry: Entry, by: Principal): Answer {
+    const isShared = findHidingScopes(by, entry.path) === undefined
+    const kept = isShared ? this.#cache.get(entry.path) : undefined
     if (kept?.entry === entry) return kept
-    const answer = { entry, etag: etagOf(this.state.versionOf(entry)), text: entryJson(entry) }
-    this.#cache.set(entry.path, answer, entry.path.length + answer.text.length)
+    const answer = { entry, etag: etagOf(this.state.versionOf(entry, by)), text: entryJson(entry) }
+    if (isShared) this.#cache.set(entry.path, answer, entry.path.length + answer.text.length)
     return answer
   }
 }

@@ -118,11 +118,11 @@ function assertPermission(
   }
 }
 
-function resultOf(state: State, result: WriteResult, { path }: WriteRequest): object {
+function resultOf(state: State, result: WriteResult, { path, by }: WriteRequest): object {
   if ('deleted' in result) return { path, deleted: result.deleted }
   const { entry } = result
   const index = lastSegment(entry.path)
-  return { index, path: entry.path, version: state.versionOf(entry) }
+  return { index, path: entry.path, version: state.versionOf(entry, by) }
 }
 
 /**

@@ -137,6 +137,13 @@ function holderOf(payload: JWTPayload, claim: string, mapping: CurrentMapping): 
       `the token's claim '${claim}' is not a list of permissions`,
     )
   }
+  // A node must know all hidden fields, so that the `set` of any other user keeps them too.
+  if (permissions.some(({ hide }) => hide !== undefined)) {
+    throw skerryError(
+      'UNAUTHENTICATED',
+      `the token's claim '${claim}' has 'hide'; put that permission into a role of the token file, and grant the role by 'claims'`,
+    )
+  }
   const nodes = payload[claim + NODES]
   if (nodes !== undefined && !validNodes(nodes)) {
     throw skerryError(

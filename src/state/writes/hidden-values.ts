@@ -3,6 +3,7 @@ import { isEqual } from '../../core/isolated.ts'
 import { keysOf } from '../../core/issues.ts'
 import { fieldsIn, isSameJson, joinFields, jsonKind } from '../../core/json.ts'
 import { FieldTree } from '../../core/merge/merge.ts'
+import { isHiddenName } from '../../core/query/hidden.ts'
 import { isObject, isRecord } from '../../core/value.ts'
 import { joinKey } from '../rules/output.ts'
 import { findViolation } from '../rules/violation.ts'
@@ -39,6 +40,25 @@ interface Added {
   readonly written: string
   /** True if the set has the value that is shown. */
   readonly isRepeated: boolean
+}
+
+/**
+ * Returns the data of a set with the stored fields that it omits and permissions hide, as if its caller had read them
+ * and sent them back.
+ */
+export function restoreOmitted(entry: Texts, hidden: readonly string[]): string {
+  const { stored, shown = stored, written } = entry
+  const texts = { ...entry, shown }
+  if (hidden.length === 0 || !areAll('object', texts)) return written!
+  const { names, pick } = split(texts)
+  const omitted = new Map<string, string>()
+  for (const name of names) {
+    const field = pick(name)
+    if (field.written !== undefined || !isHiddenName(hidden, name)) continue
+    const read = isSame(field.stored, field.shown) ? field.former : field.shown
+    if (read !== undefined) omitted.set(name, read)
+  }
+  return omitted.size > 0 ? joinFields(new Map([...fieldsIn(written!), ...omitted])) : written!
 }
 
 /**

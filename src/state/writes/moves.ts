@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { skerryError } from '../../core/errors.ts'
+import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { lastSegment } from '../../core/path.ts'
 import { MAX_BATCH_WRITES } from '../../core/protocol/requests.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
@@ -25,6 +25,8 @@ export interface Creation {
 export interface Source {
   readonly stored: Entry
   readonly shown: string
+  /** The fields that permissions hide from the caller there. Whether the entry has them is hidden too. */
+  readonly hidden: readonly string[]
 }
 
 /** The source of a move. */
@@ -51,10 +53,21 @@ const MATCHES = ['id and values', 'id', 'values', 'values and more fields'] as c
 const MOVE_UNCLEAR =
   "it hides fields, and can't tell which new entry gets them; keep the id, copy the entry unchanged and then patch it, or delete it in a separate write"
 
+/** True if the caller's copy of the entry may lack something. */
+export function mayLackParts({ stored, shown, hidden }: Source): boolean {
+  return hidden.length > 0 || hasHiddenParts(stored.data!, shown)
+}
+
+export function moveError({ stored: { path }, hidden }: Source, why: string): SkerryError {
+  return hidden.length > 0
+    ? skerryError('FIELD_HIDDEN', path, why)
+    : skerryError('FILTER_REFUSED', 'read', path, why)
+}
+
 /** Finds the moves of one batch. */
 export class Moves {
   readonly #creations: readonly Creation[]
-  readonly #show: (entry: Entry) => string | undefined
+  readonly #show: (entry: Entry) => Source | undefined
   readonly #deleted = new Set<string>()
   #listed = 0
   #listedLoosely = 0
@@ -65,8 +78,8 @@ export class Moves {
   /** The sets of stored entries that have the id of their source, but only some of its values. */
   #edits = new Set<Creation>()
 
-  /** @param show returns the data of an entry as the caller reads it; undefined if it is hidden */
-  constructor(creations: readonly Creation[], show: (entry: Entry) => string | undefined) {
+  /** @param show returns an entry as the caller reads it; undefined if it is hidden */
+  constructor(creations: readonly Creation[], show: (entry: Entry) => Source | undefined) {
     this.#creations = creations
     this.#show = show
   }
@@ -98,7 +111,9 @@ export class Moves {
     this.#ambiguous = new Map()
     this.#edits = new Set()
     const sources = [...this.#deleted].flatMap((path) => this.#toSource(commit.read(path)) ?? [])
-    if (!sources.some(({ stored, shown }) => shown !== stored.data || mayRound(shown))) return
+    const isExact = ({ stored, shown, hidden }: Source) =>
+      shown === stored.data && hidden.length === 0 && !mayRound(shown)
+    if (sources.every(isExact)) return
     const isNew = ({ path }: Creation) =>
       path.endsWith('*') || this.#deleted.has(path) || commit.read(path) === undefined
     const created = new Set(this.#creations.filter(isNew))
@@ -113,9 +128,7 @@ export class Moves {
       ({ creation, source, hasValues }) => !hasValues && this.#paired.get(creation) === source,
     )
     this.#edits = new Set(edits.map(({ creation }) => creation))
-    const hiding = new Set(
-      sources.filter(({ stored, shown }) => hasHiddenParts(stored.data!, shown)),
-    )
+    const hiding = new Set(sources.filter(mayLackParts))
     for (const { source, creation } of open)
       if (hiding.has(source)) this.#ambiguous.set(creation, source)
     this.#doubtChangedCopy(
@@ -126,12 +139,11 @@ export class Moves {
 
   /**
    * Returns the entry that a creation moves, if any.
-   * @throws SKERRY_FILTER_REFUSED if it may be the move of an entry with hidden fields, but need not be
+   * @throws SKERRY_FILTER_REFUSED, SKERRY_FIELD_HIDDEN if it may be the move of an entry with hidden fields, but need not be
    */
   findSource(creation: Creation): Move | undefined {
     const doubted = this.#ambiguous.get(creation)
-    if (doubted !== undefined)
-      throw skerryError('FILTER_REFUSED', 'read', doubted.stored.path, MOVE_UNCLEAR)
+    if (doubted !== undefined) throw moveError(doubted, MOVE_UNCLEAR)
     const source = this.#paired.get(creation)
     if (source === undefined) return undefined
     const hasId = lastSegment(source.stored.path) === lastSegment(creation.path)
@@ -153,7 +165,7 @@ export class Moves {
   }
 
   #hasLooseCopy(source: Source): boolean {
-    return this.#indexed.sharesValue(source) && hasHiddenParts(source.stored.data!, source.shown)
+    return this.#indexed.sharesValue(source) && mayLackParts(source)
   }
 
   /** Pairs the candidates, the most certain first. Returns those that are left. */
@@ -190,8 +202,7 @@ export class Moves {
   }
 
   #toSource(stored: Entry | undefined): Source | undefined {
-    const shown = stored && this.#show(stored)
-    return shown === undefined ? undefined : { stored: stored!, shown }
+    return stored && this.#show(stored)
   }
 
   #findCandidates(source: Source): Candidate[] {
@@ -260,7 +271,11 @@ class CreationIndex {
       .intersection(among)
       .values()
       .filter((creation) => own.every(([name]) => this.#fields.get(creation)!.has(name)))
-      .find((creation) => omitsHidden(stored, shown, this.#parse(creation)))
+      .find(
+        (creation) =>
+          source.hidden.some((name) => !this.#fields.get(creation)!.has(name)) ||
+          omitsHidden(stored, shown, this.#parse(creation)),
+      )
   }
 
   #parse(creation: Creation): unknown {

@@ -2,6 +2,7 @@ import { CLIENT_ORIGIN } from '../../core/author.ts'
 import { type Entry, type Hash, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { lastWriteIn } from '../../core/merge/merge.ts'
+import { findHidingScopes, type Reader } from '../rules/hidden-fields.ts'
 import { storedHashes } from '../rules/read-filter.ts'
 
 /** Maximum number of cached hashes of writer ids (origins). */
@@ -24,9 +25,15 @@ export class Versions {
     this.#hash = hash
   }
 
-  /** Returns the entry's version id, of 24 hex digits. */
-  of(entry: Entry): string {
-    return timestampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
+  /**
+   * Returns the entry's version id, of 24 hex digits.
+   * @param by the caller who gets the id. Under `hide`, it depends only on the timestamp: the origin of a merged entry
+   * is a checksum of its additions, by which that caller could test guesses.
+   */
+  of(entry: Entry, by?: Reader): string {
+    const hidden = findHidingScopes(by, entry.path)?.map(({ options }) => options.hide)
+    const digest = this.#digest(hidden ? { origin: JSON.stringify(hidden), data: null } : entry)
+    return timestampOf(entry).toString(16).padStart(16, '0') + digest
   }
 
   /** Returns the id of the node or client that last wrote the entry. A client's id is secret, so it is hashed. */
@@ -45,17 +52,22 @@ export class Versions {
    * @param stored the entry that readers see at the path
    * @throws SKERRY_PRECONDITION_FAILED
    */
-  assert(path: string, stored: Entry | undefined, { ifMatch, ifNoneMatch }: Condition): void {
-    const fits = ifMatch === undefined || this.names(ifMatch, stored)
-    if (fits && (ifNoneMatch === undefined || !this.names(ifNoneMatch, stored))) return
-    throw skerryError('PRECONDITION_FAILED', path, stored && this.of(stored))
+  assert(
+    path: string,
+    stored: Entry | undefined,
+    request: Condition & { readonly by?: Reader | undefined },
+  ): void {
+    const { ifMatch, ifNoneMatch, by } = request
+    const fits = ifMatch === undefined || this.names(ifMatch, stored, by)
+    if (fits && (ifNoneMatch === undefined || !this.names(ifNoneMatch, stored, by))) return
+    throw skerryError('PRECONDITION_FAILED', path, stored && this.of(stored, by))
   }
 
   /** True if the stored entry has one of the given version ids. The id `*` matches any existing entry. */
-  names(versions: string | readonly string[], stored: Entry | undefined): boolean {
+  names(versions: string | readonly string[], stored: Entry | undefined, by?: Reader): boolean {
     if (stored === undefined) return false
     if (versions === '*') return true
-    const version = this.of(stored)
+    const version = this.of(stored, by)
     // A client knows only the timestamp of an entry, with which its id begins.
     return [versions].flat().some((named) => named === version || named === version.slice(0, 16))
   }

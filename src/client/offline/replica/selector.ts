@@ -1,16 +1,20 @@
 import { firstWhere } from '../../../core/binary-search.ts'
 import { matches, sharedKeys } from '../../../core/path.ts'
 import { isCovered } from '../../../core/patterns.ts'
+import { type HiddenFields, listHiddenWithin } from '../../../core/protocol/hidden-fields.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
 import { exactCursor, hasLongKey } from '../../../core/query/cursor.ts'
+import { findHiddenField } from '../../../core/query/hidden.ts'
 import { optionsIn, type TargetOptions } from '../../../core/query/parse.ts'
 import { Query } from '../../../core/query/query.ts'
 import { exactJson, patternOf } from '../../../core/query/target.ts'
-import { clientError } from '../../error.ts'
+import { ClientError, clientError } from '../../error.ts'
 import { isListed, type Version } from './version.ts'
 
 /** Starts the text of a search among the conditions. */
 const SEARCH = 'search '
+
+export const FIELD_HIDDEN = 'SKERRY_FIELD_HIDDEN'
 
 interface Known {
   /** The paths and globs that the token may read. */
@@ -44,6 +48,16 @@ export class Selector {
       ...(from === undefined && to === undefined ? [] : [`${from} ${to}`]),
       ...(after === undefined ? [] : [target]),
     ]
+  }
+
+  /** Returns the error with which a node would refuse a query by a hidden field. */
+  findRefusal(hidden: HiddenFields | undefined): ClientError | undefined {
+    const glob = patternOf(this.target)
+    const field =
+      hidden && findHiddenField(this.query, this.options, listHiddenWithin(hidden, glob))
+    if (field === undefined) return undefined
+    const message = `a permission hides the field '${field}' of '${glob}'; leave that out of queries`
+    return new ClientError({ code: FIELD_HIDDEN, status: 403, message })
   }
 
   matches(path: string): boolean {

@@ -151,10 +151,12 @@ function planMove(
   ]
 }
 
-/** True if the user could read more of the entry at `aside`, which the read filters of its path don't cover. */
-function wouldReveal({ rules }: StateParts, entry: Entry, aside: string): boolean {
+/** True if the user could read more of the entry at `aside`, which the read filters or `hide` of its path don't cover. */
+function wouldReveal({ rules, listHiddenByAny }: StateParts, entry: Entry, aside: string): boolean {
   if (!rules.isOpen(aside, 'read')) return false
   if (!rules.isOpen(entry.path, 'read')) return true
+  const hiddenAside = listHiddenByAny?.(aside) ?? []
+  if (listHiddenByAny?.(entry.path).some((name) => !hiddenAside.includes(name))) return true
   const reader = rules.reader(entry.path)
   try {
     return reader !== undefined && !showsAll(runThrough(reader.showAll([entry]))[0], entry)

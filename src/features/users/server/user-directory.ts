@@ -3,9 +3,10 @@ import type { Env } from '../../../core/env.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
-import { isTeamRole, roleOf } from '../../../server/tokens/teams.ts'
+import { isTeamRole, roleOf, withTeam } from '../../../server/tokens/teams.ts'
 import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
 import { type LocalUser, Tokens } from '../../../server/tokens/tokens.ts'
+import { ANY_TEAM, hidesFields } from '../hiding.ts'
 import { Parts } from '../places.ts'
 import type { Revision } from './revision.ts'
 
@@ -136,5 +137,17 @@ function forTravel({ roles = {}, people = [], tokens = [] }: TokenFile): TokenFi
   const expanded = [...new Set([...plain, ...held])].map(
     (name) => [name, roleOf(roles, name)] as const,
   )
-  return { roles: Object.fromEntries(expanded), people, tokens: hashed }
+  const ofAnyTeam = Object.entries(roles)
+    .filter(([, role]) => isTeamRole(role) && hidesFields(role))
+    .map(
+      ([name, role]) =>
+        [
+          `${name}:${ANY_TEAM}`,
+          withTeam(
+            role.filter(({ hide }) => hide),
+            ANY_TEAM,
+          ),
+        ] as const,
+    )
+  return { roles: Object.fromEntries([...expanded, ...ofAnyTeam]), people, tokens: hashed }
 }

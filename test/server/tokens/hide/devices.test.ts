@@ -1,0 +1,95 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { defineAction, runAction } from '../../../../src/client.ts'
+import { LinkProxy } from '../../../../src/testing.ts'
+import { connected, untilOnline } from '../../../client/connected.ts'
+import { statusWith, tokenOf } from '../../../features/users/fleet.ts'
+import { directory } from '../../directory.ts'
+import { firm, HIDDEN, PARTS, PUMP, readStored, SHOWN, untilRole } from './firm.ts'
+
+type Part = { stock: number; cents?: number }
+
+const sell = defineAction()({
+  async run(read, _args, { refuse }) {
+    const { stock, cents } = (await read.get<Part>(PUMP))!.data
+    if (!cents) refuse('the part has no price')
+    return [{ op: 'patch', path: PUMP, data: { stock: stock - 1 } }]
+  },
+})
+
+const restock = defineAction()({
+  async run(read) {
+    const { stock } = (await read.get<Part>(PUMP))!.data
+    return [{ op: 'patch', path: PUMP, data: { stock: stock + 10 } }]
+  },
+})
+
+/** Starts the firm, and Ada's device behind a line that can be cut. */
+async function withPhone(keep = [PARTS]) {
+  const scene = await firm({ actions: { 'firms/*/sell/*': sell, 'firms/*/restock/*': restock } })
+  const line = await LinkProxy.open(scene.node.url)
+  onTestFinished(() => line.close())
+  const options = { token: tokenOf('ada'), offline: 'app', keep, directory: await directory() }
+  const open = () => connected(line.url, options)
+  const phone = open()
+  await phone.sync.caughtUp()
+  return { ...scene, line, open, phone }
+}
+
+test('a device refuses queries by a hidden field, also after a reload without a connection', async () => {
+  const { line, open, phone } = await withPhone()
+  await phone.close()
+  line.cut()
+  const reloaded = open()
+  await expect(reloaded.list(PARTS, { where: { cents: null } })).rejects.toMatchObject(HIDDEN)
+  await expect(reloaded.count(PARTS, { sum: 'cents' })).rejects.toMatchObject(HIDDEN)
+  const watch = reloaded.watch(PARTS, { orderBy: 'cents' })
+  await expect.poll(() => watch.failure).toMatchObject(HIDDEN)
+  expect(await reloaded.count(PARTS, { sum: 'stock' })).toMatchObject({ sum: 1 })
+})
+
+test('an action that reads a hidden field gives no guess, and the node runs it', async () => {
+  const { node, line, open, phone } = await withPhone()
+  line.cut()
+  await untilOnline(phone, false)
+  await runAction(phone, 'firms/x/restock/*', restock, {})
+  expect(await runAction(phone, 'firms/x/sell/*', sell, {})).toMatchObject({ outcome: 'pending' })
+  expect((await phone.get(PUMP))!.data).toEqual({ ...SHOWN, stock: 11 })
+  await phone.close()
+  line.heal()
+  await open().sync.caughtUp()
+  expect(await readStored(node)).toEqual({ ...SHOWN, stock: 10, cents: 700 })
+})
+
+test('a set that was queued before a promotion keeps the price', async () => {
+  const { node, line, open, phone, giveAda } = await withPhone()
+  line.cut()
+  await untilOnline(phone, false)
+  await phone.set(PUMP, { ...SHOWN, stock: 5 })
+  await phone.close()
+  await giveAda('office:x')
+  await expect.poll(() => statusWith(node, tokenOf('ada'), 'firms/x/wages/*')).toBe(200)
+  line.heal()
+  const promoted = open()
+  await promoted.sync.caughtUp()
+  expect((await promoted.get(PUMP))!.data).toEqual({ ...SHOWN, stock: 5, cents: 700 })
+})
+
+test.each([
+  ['kept', [PARTS]],
+  ['cached', []],
+])('a change of role shows and removes the price of a %s entry', async (_, keep) => {
+  const { line, phone, giveAda } = await withPhone(keep)
+  const dear = phone.watch(PARTS, { where: { cents: { gt: 1 } } })
+  await expect.poll(() => dear.failure).toMatchObject(HIDDEN)
+  await giveAda('office:x')
+  await untilRole(phone, 'office:x')
+  await expect.poll(() => dear.value?.[0]?.data).toEqual({ ...SHOWN, cents: 700 })
+  expect(dear.failure).toBeUndefined()
+  await giveAda('tech:x')
+  await untilRole(phone, 'tech:x')
+  await phone.sync.caughtUp()
+  expect([dear.value, dear.failure]).toMatchObject([undefined, HIDDEN])
+  line.cut()
+  await untilOnline(phone, false)
+  expect((await phone.get(PUMP))!.data).toEqual(SHOWN)
+})
