@@ -24,6 +24,7 @@ import { eventLog } from './table/event-log.ts'
 import { firstSync } from './table/first-sync.ts'
 import { globDelete } from './table/glob-delete.ts'
 import { crowdInGroups } from './table/group-chat.ts'
+import { hiddenFields } from './table/hidden-fields.ts'
 import { idle } from './table/idle.ts'
 import { manyTeams } from './table/many-teams.ts'
 import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
@@ -57,6 +58,7 @@ const QUESTIONS = {
   seenElsewhere,
   catchUp,
   manyTeams,
+  hiddenFields,
   crowd,
   crowdInGroups,
   memoryAtStart,
