@@ -369,6 +369,9 @@ class History {
     for (const [path, values] of after) {
       // A late `set` after a late delete brings back the office's patches since.
       if (!before.has(path) && /^(deliver|device)/.test(written)) continue
+      // An entry that is out of sight is deleted and made anew, not moved.
+      if (written.startsWith(`GET ${path} undefined → 404`) && written.includes('"deleted":1'))
+        continue
       const own = before.get(path) ?? {}
       if (!deleted.some((moved) => isDeepStrictEqual({ ...own, ...moved }, values)))
         expect(values, `${path} after ${written}`).toEqual(own)
