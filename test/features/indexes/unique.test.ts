@@ -148,7 +148,7 @@ test('a large delete by glob frees its values for the later writes of its batch'
 const inFolder = { 'firms/*/assets/*': ['tag:folder'] }
 
 test('a value with :folder is unique among the entries of each folder, also after a restart', async () => {
-  const options = { port: 0, data: scratchDir(), unique: inFolder }
+  const options = { data: scratchDir(), memory: false, unique: inFolder }
   const first = await createServer(options)
   onTestFinished(() => first.close())
   const asset = (firm: string, id: number, tag: unknown) =>
@@ -183,5 +183,5 @@ test('the status lists the duplicates within a folder that a link has brought, a
 test.each([{ index: inFolder }, { unique: { 'assets/*': ['$created:folder'] } }])(
   ':folder is refused in %j',
   (options) =>
-    expect(createServer(options)).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' }),
+    expect(runningNode(options)).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' }),
 )
