@@ -16,11 +16,16 @@ export interface MigrationStep {
   readonly filtered?: boolean
 }
 
+/** Removes a field from each entry at its next write, so that old apps may go on sending it. */
+export interface DropStep {
+  readonly drop: string
+}
+
 /**
  * The steps for each path or glob, oldest first.
  * @example { 'stops/*': [{ from: 'address', to: 'place.street' }, { to: 'priority', default: 'normal' }] }
  */
-export type Migrations = Readonly<Record<string, readonly MigrationStep[]>>
+export type Migrations = Readonly<Record<string, readonly (MigrationStep | DropStep)[]>>
 
 export const MAX_MIGRATED_PATTERNS = 100
 export const MAX_MIGRATION_STEPS = 64

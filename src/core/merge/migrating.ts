@@ -31,6 +31,24 @@ export function withKeptFields(changes: Changes, edit: Edit, steps?: readonly St
   return { ...changes, set: [...changes.set, ...unwritten] }
 }
 
+/** Leaves out the dropped fields that an entry has lost already, or a late write of one would count as overruled. */
+export function withoutDropped(
+  changes: Changes,
+  version: Version,
+  steps?: readonly Step[],
+): Changes {
+  const dropped = steps?.filter(({ isDropped }) => isDropped)
+  if (!dropped?.length) return changes
+  const stored = new FieldTree(version.object)
+  const isKept = (key: string) =>
+    stored.has(key) || !dropped.some(({ to }) => wayTo(key).includes(to))
+  return {
+    ...changes,
+    set: changes.set.filter(isKept),
+    added: changes.added.filter(([key]) => isKept(key)),
+  }
+}
+
 /**
  * True if a default, here or on another node, may have this timestamp and so erase one of the additions. A default is
  * dated 1 ns after the write that lacks its field, and so is the next write of a slow clock.

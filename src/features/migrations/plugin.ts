@@ -2,7 +2,7 @@ import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../../server/feature.ts'
 import { assertMigratable, migrationOptions } from './server/table.ts'
 
-export type { Migrations, MigrationStep } from '../../core/migration.ts'
+export type { DropStep, Migrations, MigrationStep } from '../../core/migration.ts'
 
 export const migrations: Plugin = {
   options: migrationOptions,

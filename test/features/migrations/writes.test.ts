@@ -31,6 +31,10 @@ test.each<[string, unknown[]]>([
   ['overlaps a field', [STATUS, { from: 'done', to: 'closed' }]],
   ['without a cycle', [STATUS, { from: 'status', to: 'done' }]],
   ["move the 'default'", [PRIORITY, { from: 'priority', to: 'rank' }]],
+  ["nothing beside 'drop'", [{ drop: 'a', to: 'b' }]],
+  ['needs a field', [{ drop: '$path' }]],
+  ['drop each of its names', [STATUS, { drop: 'done' }]],
+  ['overlaps a field', [{ drop: 'done' }, STATUS]],
   ['retire that first', [STATUS, { from: 'status', to: 'state', retired: true }]],
 ])('invalid steps are refused: %s', (why, steps) => {
   expect(() => parseMigrations({ 'stops/*': steps as never }, refuse)).toThrow(why)
