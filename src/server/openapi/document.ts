@@ -18,6 +18,7 @@ const PARAMETER_TEXTS: Readonly<Record<string, string>> = {
   where: 'A condition such as `stock:lt:5` or `tags:keys:has:urgent`, or all conditions as JSON.',
   orderBy: 'A field, or up to four with their directions: `priority:desc,due:asc`.',
   groupBy: 'A field, or `tags:keys` for the keys of an object. Repeat it for up to four fields.',
+  sum: 'A field to add up. Repeat it for up to eight fields, which gives `sums` by name.',
 }
 
 const TEXT: Schema = { type: 'string' }
@@ -25,6 +26,7 @@ const TEXT: Schema = { type: 'string' }
 /** The parameters that are not simply one text. */
 const PARAMETER_SCHEMAS: Readonly<Record<string, Schema>> = {
   groupBy: { anyOf: [TEXT, { type: 'array', items: TEXT }] },
+  sum: { anyOf: [TEXT, { type: 'array', items: TEXT }] },
 }
 
 /** The WebSocket endpoints. OpenAPI can't describe them, so they go into the extension `x-websockets`. */

@@ -42,7 +42,7 @@ export const schemas = {
   Addition: { type: 'object', description: 'Amounts to add to numbers, such as `{"left":-1}`.' },
   Count: {
     ...having({ count: whole, source: text }),
-    description: 'Has `sum` and `groups` too, if they were asked for; see docs/queries.md.',
+    description: 'Has `sum`, `sums` and `groups` too, if they were asked for; see docs/queries.md.',
   },
   Index: { ...having({ index: text }), additionalProperties: false },
   Called: { ...having({ index: text, result: {} }), required: ['index'] },
