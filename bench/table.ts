@@ -39,6 +39,7 @@ import { storeWrites } from './table/store-writes.ts'
 import { subscription } from './table/subscription.ts'
 import { thinLinks } from './table/thin-links.ts'
 import { CHROMIUM, till } from './table/till.ts'
+import { watchedTotals } from './table/totals.ts'
 import { transactions } from './table/transactions.ts'
 import { besideZero, missingForZero } from './table/zero.ts'
 
@@ -70,6 +71,7 @@ const SIZED = {
   importing,
   csvImport,
   rowRights: rowPermissions,
+  watchedTotals,
   exporting,
   backingUp,
   firstSync,

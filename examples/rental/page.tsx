@@ -2,7 +2,7 @@ import { eq, isUndefined, sum, useLiveQuery } from '@tanstack/react-db'
 import { useState, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
 import { type Action, runAction } from 'skerry/client'
-import { useSync } from 'skerry/react'
+import { useCount, useSync } from 'skerry/react'
 import {
   book,
   cancel,
@@ -31,7 +31,7 @@ const labelOf = (days: { from: string; to: string }, item: Named, customer: Name
   `${item?.name ?? '(no item)'} for ${customer?.name ?? '(no customer)'}, ${days.from} to ${days.to}`
 
 function App() {
-  const { principal, roles, online, pending, refused, stranded, lastError } = useSync(client)
+  const { principal, roles, online, pending, unsent, refused, stranded, lastError } = useSync(client)
   const companies = roles?.flatMap((role) => /^clerk:(.+)/.exec(role)?.[1] ?? [])
   if (!localStorage.token || lastError?.status === 401)
     return (
@@ -45,7 +45,7 @@ function App() {
     <>
       <header>
         {principal}: {online ? 'online' : 'offline'}, {pending} unsent
-        {stranded.map(({ user, unsent }) => `, and ${unsent} until ${user} signs in here`)}
+        {stranded.map((left) => `, and ${left.unsent} until ${left.user} signs in here`)}
         <Form button="Sign out" send={signOut} />
       </header>
       {refused.map(({ write, error }) => {
@@ -68,6 +68,16 @@ function App() {
       {companies?.map((company) => (
         <Company key={company} company={company} />
       ))}
+      {/* This list comes last, so that no button moves under a finger when it changes. */}
+      <ul aria-label="Waiting calls">
+        {unsent
+          .filter(({ write }) => write.path.includes('/calls/'))
+          .map(({ write }) => (
+            <li key={write.path} className="pending">
+              <span>Waiting: {(write.data as { label: string }).label}</span>
+            </li>
+          ))}
+      </ul>
     </>
   )
 }
@@ -78,6 +88,7 @@ function Company({ company }: { company: string }) {
     runAction(client, `${at}/calls/${name}/*`, action, args)
   const [all] = useState(() => collectionsOf(company))
   const { complete, failure } = useSyncExternalStore(all.lists.subscribe, all.lists.snapshot)
+  const { value: invoiced } = useCount(client, `${at}/invoices/*`, { sum: 'cents' })
   // A left join also shows a booking whose customer or item is missing.
   const { data: bookings } = useLiveQuery({
     query: (query) =>
@@ -121,6 +132,7 @@ function Company({ company }: { company: string }) {
     <section aria-label={company}>
       <h1>{company}</h1>
       {!complete && <p role="status">{failure?.message ?? 'Some entries have not arrived yet.'}</p>}
+      <p>Invoiced in all: {invoiced ? money(invoiced.sum!) : '…'}</p>
       <h2>Bookings</h2>
       <Form
         button="Book"

@@ -1,5 +1,6 @@
 import type { ClientError } from './error.ts'
 import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
+import { isTotals } from '../core/query/target.ts'
 import type { ParseData, Value } from '../core/value.ts'
 import { notify } from './system.ts'
 import type { Watched } from '../core/watch.ts'
@@ -9,6 +10,8 @@ export class SharedWatch implements Watched<ClientError> {
   readonly id: number
   /** The watched path or glob. For a query, a line feed and the options as JSON follow. */
   readonly pattern: string
+  /** True for a watched count, whose value is its result instead of entries. */
+  readonly isTotals: boolean
   /** The number of open `watch()` subscriptions that share this object. */
   watches = 0
   failure: ClientError | undefined
@@ -34,6 +37,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.onReset = onReset
     this.id = id
     this.pattern = pattern
+    this.isTotals = isTotals(pattern)
     this.#copy = new Copy(pattern, undefined, parse)
   }
 

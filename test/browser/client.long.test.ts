@@ -250,6 +250,7 @@ test('in Chromium: React shows what is watched, as it changes, and how the clien
   await expect.poll(text).toBe('online: first')
   await server.state.text.set('box/b', '"second"')
   await expect.poll(text).toBe('online: second first')
+  await expect.poll(() => page.getAttribute('p', 'title')).toBe('2')
   await page.click('#root')
   await expect.poll(text).toBe('online: nothing')
   // The list is watched by nobody any more, the entry is.

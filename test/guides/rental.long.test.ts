@@ -118,6 +118,7 @@ test('two clerks book one item offline, and one is told why not', async (context
   await bob.reload()
   await lists(bob, 'Bookings', [ofBob])
   await shows(bob, 'offline, 1 unsent')
+  await lists(bob, 'Waiting calls', ['Waiting: Book Saw for Mia, 2090-05-03 to 2090-05-04'])
 
   // Bob's page is away meanwhile, so that Ada's booking arrives first.
   await bob.goto('about:blank')
@@ -130,6 +131,7 @@ test('two clerks book one item offline, and one is told why not', async (context
     'Saw for Mia, 2090-05-03 to 2090-05-04: Saw is booked from 2090-05-01 to 2090-05-03',
   )
   for (const page of [ada, bob]) await lists(page, 'Bookings', [ofAda])
+  await lists(bob, 'Waiting calls', [])
   expect(await ada.getByRole('alert').count()).toBe(0)
   await bob.getByRole('button', { name: 'Discard' }).click()
   await bob.getByRole('alert').waitFor({ state: 'detached' })
@@ -206,6 +208,7 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   await ada.reload()
   await lists(ada, 'Bookings', [`${bookings[1][2]}, invoice 1`, `${bookings[0][2]}, invoice 2`])
   await lists(ada, 'Customers', ['Kai: 10.00 invoiced'])
+  await shows(ada, 'Invoiced in all: 10.00')
 
   const cleo = await signIn('cleo')
   await submit(cleo, 'Add customer', { Name: 'Zoe' })
@@ -235,6 +238,7 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   for (const page of [ada, bob]) {
     await press(page, 'Bookings', 'Kai', 'Invoice')
     await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice to come`])
+    await shows(page, 'Invoiced in all: 5.00')
   }
   await press(ada, 'Customers', 'Mia', 'Remove')
   await book(bob, 'Mia', '2090-02-01', '2090-02-01')

@@ -2,6 +2,7 @@ import { Copy } from '../../core/copy.ts'
 import { skerryError, type SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { isolated } from '../../core/isolated.ts'
 import { fieldsIn } from '../../core/json.ts'
+import { patternOf } from '../../core/query/target.ts'
 import type { Value } from '../../core/value.ts'
 import { Watch, type Watched } from '../../core/watch.ts'
 import type { Subscriber, Subscription } from './subscription.ts'
@@ -18,15 +19,16 @@ export class Mirror implements Watched<SkerryError> {
   readonly #listeners = new Set<() => void>()
   #watchCount = 0
 
-  /** Subscribes to `pattern`, and copies its data. Calls `onEnd` when the subscription or the last watch ends. */
+  /** Subscribes to a path, a glob or a count, and copies its data. Calls `onEnd` when the subscription or the last watch ends. */
   constructor(
-    pattern: string,
+    target: string,
     subscribe: (subscriber: Subscriber) => Subscription,
     listenerFailed: (error: unknown) => void,
     onEnd: () => void,
   ) {
+    const pattern = patternOf(target)
     this.#pattern = pattern
-    this.#copy = new Copy(pattern)
+    this.#copy = new Copy(target)
     this.#listenerFailed = listenerFailed
     this.#onEnd = onEnd
     this.#subscription = subscribe({

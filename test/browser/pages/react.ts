@@ -1,7 +1,7 @@
 import { createElement, StrictMode, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { connect, type Entry } from '../../../src/client.ts'
-import { useSync, useWatch } from '../../../src/react.ts'
+import { useCount, useSync, useWatch } from '../../../src/react.ts'
 
 // The page of the React test: a list, and after a click a single entry.
 
@@ -26,9 +26,10 @@ function Single() {
 function Application() {
   const [single, setSingle] = useState(false)
   const { online } = useSync(client)
+  const { value: total } = useCount(client, 'box/*')
   return createElement(
     'p',
-    { onClick: () => setSingle(true) },
+    { onClick: () => setSingle(true), title: total?.count },
     online ? 'online: ' : 'offline: ',
     createElement(single ? Single : List),
   )

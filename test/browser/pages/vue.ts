@@ -1,7 +1,7 @@
 // The page of client/offline/room.long.test.ts: a till in Vue that keeps its articles.
 import { createApp, defineComponent, h, type PropType } from 'vue'
 import { connect, type Entry, type FileReference } from '../../../src/client.ts'
-import { useFile, useSync, useWatch } from '../../../src/vue.ts'
+import { useCount, useFile, useSync, useWatch } from '../../../src/vue.ts'
 
 declare const location: { hash: string }
 
@@ -26,7 +26,9 @@ createApp({
   setup() {
     const { value: articles } = useWatch<Article>(client, 'articles/*', { limit: 1 })
     const { noRoomFor } = useSync(client)
+    const { value: sold } = useCount(client, 'sales/*')
     return () => [
+      h('output', sold.value?.count),
       h('p', noRoomFor.value.join()),
       articles.value?.map((article) => h(Picture, { article })),
     ]

@@ -34,6 +34,7 @@ test(
     await page.evaluate(`client.set('checks/1', ${JSON.stringify(photo)})`)
     await arrives(node, 'checks/1', photo)
     expect(await node.state.keys('sales/*')).toHaveLength(10)
+    await expect.poll(() => page.textContent('output'), PATIENT).toBe('10')
     expect(await page.textContent('p')).toBe('files')
   },
 )
