@@ -31,7 +31,8 @@ const labelOf = (days: { from: string; to: string }, item: Named, customer: Name
   `${item?.name ?? '(no item)'} for ${customer?.name ?? '(no customer)'}, ${days.from} to ${days.to}`
 
 function App() {
-  const { principal, roles, online, pending, unsent, refused, stranded, lastError } = useSync(client)
+  const { principal, roles, online, pending, unsent, refused, stranded, lastError } =
+    useSync(client)
   const companies = roles?.flatMap((role) => /^clerk:(.+)/.exec(role)?.[1] ?? [])
   if (!localStorage.token || lastError?.status === 401)
     return (

@@ -72,7 +72,7 @@ export function dial(
       if (!isGreeting(greeting)) return failed()
       const hello = helloIn(greeting)
       if (!hello) {
-        tooOld ??= clientError('NODE_TOO_OLD', `at ${httpUrlOf(url)}`, '0.9.0')
+        tooOld ??= clientError('NODE_TOO_OLD', httpUrlOf(url))
         return failed()
       }
       release(socket)

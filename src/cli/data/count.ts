@@ -19,7 +19,11 @@ export function addCount(program: Command): void {
       'a line for each value of this field; repeat it for several fields',
       collect,
     )
-    .option('--sum <field>', 'print the sum of this field after the count; repeat it for several fields', collect)
+    .option(
+      '--sum <field>',
+      'print the sum of this field after the count; repeat it for several fields',
+      collect,
+    )
     .option('--json', 'print the JSON response of the node')
     .action(count)
 }

@@ -26,10 +26,14 @@ const QUERIES: readonly CountQuery[] = [
 /** The conditions of the roles that Ada has in turn. */
 const ROLES = [undefined, { paid: false }, { month: 1 }]
 
-function printTokens(where: object | undefined): string {
+function printTokens(where: object | undefined, mark = 'first'): string {
+  const rights = [
+    { verbs: ['read'], paths: [GLOB], where },
+    { verbs: ['read'], paths: [mark] },
+  ]
   const tokens = [
     { name: 'office', token: TOKENS.office, rights: [{ verbs: ['read', 'write'] }] },
-    { name: 'ada', token: TOKENS.ada, rights: [{ verbs: ['read'], paths: [GLOB], where }] },
+    { name: 'ada', token: TOKENS.ada, rights },
   ]
   return JSON.stringify({ tokens })
 }
@@ -48,7 +52,7 @@ export async function playTotals(
     {},
     { index: { [GLOB]: ['site', 'month', 'paid', 'cents', 'margin'] } },
     { index: { [GLOB]: ['paid'] } },
-    { filters: { [GLOB]: { read: (_path, entry) => (entry.data.site === 7 ? undefined : entry) } } },
+    { filters: { [GLOB]: { read: (_path, entry) => (entry.index === '7' ? undefined : entry) } } },
     { filters: { [GLOB]: { readList: (_glob, entries) => entries.slice(0, 5) } } },
   ])
   const servers = await start({ ...options, tokenFile })
@@ -116,9 +120,7 @@ async function changeRole(
   where: object | undefined,
   readers: readonly Record<string, ReturnType<typeof connected>>[],
 ): Promise<void> {
-  const file = JSON.parse(printTokens(where))
-  file.tokens[1].rights.push({ verbs: ['read'], paths: ['changed'] })
-  await writeFile(tokenFile, JSON.stringify(file))
+  await writeFile(tokenFile, printTokens(where, 'changed'))
   for (const { sync } of readers.slice(3).flatMap((reader) => Object.values(reader)))
     await expect.poll(() => sync.state.rights?.read).toContain('changed')
 }

@@ -38,7 +38,7 @@ test('each interface sums several fields', async () => {
 })
 
 test('a change costs the node one entry, and sends only its groups', async () => {
-  const read = vi.fn((_path: string, entry: object) => entry)
+  const read = vi.fn((_path: string, entry: { data: unknown }) => entry)
   const node = await withSales(await runningNode({ filters: { 'sales/*': { read } } }), 1000)
   const device = tablet()
   const watch = (await device.visit(node)).watchCount('sales/*', BY_MONTH)
@@ -136,7 +136,7 @@ test('too many groups end a watched total, and its options are checked', async (
   await state.set('sales/wide', { month: Array.from({ length: 10_001 }, (_, at) => at) })
   await expect.poll(() => watch.failure?.code).toBe('SKERRY_WATCH_TOO_LARGE')
   for (const options of [{ limit: 1 }, { sum: 'a:b' }]) {
-    const wrong = client.watchCount('sales/*', options as object)
+    const wrong = client.watchCount('sales/*', options)
     await expect.poll(() => wrong.failure?.code).toBe('SKERRY_RANGE_INVALID')
   }
 })

@@ -171,8 +171,7 @@ test('the status lists the duplicates within a folder that a link has brought, a
   for (const id of ['a/assets/1', 'a/assets/2', 'b/assets/1'])
     await office.state.set(`firms/${id}`, { tag: 7 })
   const shop = await runningNode({ leader: office.url, unique: inFolder })
-  const readIndex = async () =>
-    (await (await fetch(`${shop.url}/_skerry/status`)).json()).indexes[0]
+  const readIndex = () => shop.status().indexes[0]
   await expect.poll(readIndex).toMatchObject({
     entries: 3,
     duplicates: [{ member: 'tag', paths: ['firms/a/assets/1', 'firms/a/assets/2'] }],

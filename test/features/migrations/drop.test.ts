@@ -81,7 +81,7 @@ test("an old app's late writes arrive without the field, and a follower agrees",
     { note: 'new', hours: 1 },
   ]
   for (const reader of [back, connected(node.url), connected(follower.url)]) {
-    const list = async () => await reader.list('orders/*', { orderBy: '$path' })
+    const list = () => reader.list('orders/*', { orderBy: '$path' })
     await expect.poll(async () => (await list()).map(({ data }) => data)).toEqual(expected)
   }
 })
