@@ -6,7 +6,7 @@ import { Random } from '../../../../src/sim/random.ts'
 import { tokenOf } from '../../../features/users/fleet.ts'
 import { Caller, tokenFileOf } from '../../../rules/caller.ts'
 import { collectAnswers } from '../../../rules/reading.ts'
-import { Device, Observer } from './observer.ts'
+import { Device, Observer, QUICK } from './observer.ts'
 
 // One seed decides what the office and a technician do. A second one decides only the values of the hidden fields, and
 // whether an entry has them at all.
@@ -75,6 +75,8 @@ const TOTALS: [options: object, url: string][] = [
 
 const target = (options: object) => `${GLOB}\n${JSON.stringify(options)}`
 
+const KEPT = [GLOB, target({ where: { level: 1 } })]
+
 /** The subscriptions that last for the whole history. A further kind of watch needs only a line here. */
 const WATCHES: [op: string, target: string][] = [
   ['watch', GLOB],
@@ -82,8 +84,7 @@ const WATCHES: [op: string, target: string][] = [
   ['watch', 'archive/*'],
   ['watch', 'open/*'],
   ...QUERIES.slice(1).map(([options]): [string, string] => ['watch', target(options)]),
-  ['keep', GLOB],
-  ['keep', target({ where: { level: 1 } })],
+  ...KEPT.map((kept): [string, string] => ['keep', kept]),
   ['keep', target({ where: { cents: 1 } })],
 ]
 
@@ -254,13 +255,9 @@ class History {
     await tech.tell('list', target(query))
     await tech.ask('GET', `${GLOB}?${totalParameters}`)
     await tech.tell('list', target({ ...total, count: true }))
+    await tech.checkSums(random.pick(KEPT))
     await tech.ask('GET', path)
     await tech.tell('get', path, `,"version":"any","data":[${own}]`)
-    await tech.tell(
-      'compare',
-      random.pick([GLOB, target({ where: { level: 1 } })]),
-      ',"data":[["",0]]',
-    )
     await tech.ask('GET', `_skerry/files/${path}?waitMs=0`)
     await tech.ask('GET', `_skerry/files/${path}?waitMs=0&file=${random.pick(this.#slips).$file}`)
     return random.pick([
@@ -356,6 +353,9 @@ class History {
       'write',
       random.chance(0.6) ? client.set(path, data) : client.patch(path, data),
     )
+    // The device's clock may be a millisecond ahead, and the next step must be later in both runs.
+    const stamp = client.sync.state.unsent?.at(-1)?.write.stamp ?? 0n
+    await expect.poll(() => this.#node.store.time(), QUICK).toBeGreaterThan(stamp)
   }
 
   /** Checks that the technician's write changes no hidden value. Only those of a deleted entry may move. */

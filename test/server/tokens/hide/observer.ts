@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, connect } from '../../../../src/client.ts'
+import { HashTree, type Packed } from '../../../../src/core/hash-tree.ts'
 import { helloIn } from '../../../../src/core/protocol/greeting.ts'
+import { unpacked } from '../../../../src/client/offline/replica/version.ts'
 import { LinkProxy } from '../../../../src/testing.ts'
 import { directory } from '../../directory.ts'
 
@@ -17,7 +19,7 @@ function withoutTimes(text: string): string {
     .replace(/\b[\da-f]{16}(?=[\da-f]{8}\b)|\b\d{19}\b|\b\d{13}\b/g, '…')
 }
 
-const QUICK = { interval: 2, timeout: 20_000 }
+export const QUICK = { interval: 2, timeout: 20_000 }
 
 /** A user who notes all that they receive: over REST, on a socket, and on a device in offline mode. */
 export class Observer {
@@ -73,17 +75,26 @@ export class Observer {
   async tell(op: string, target: string, more = ''): Promise<string> {
     const id = ++this.#lastId
     this.#send(id, op, target, more)
-    const text = await this.#take(id)
-    // The entries of a comparison come in the order of their paths' hashes, which differs for generated ids.
-    const answer =
-      op === 'compare'
-        ? withoutTimes(text)
-            .split(/\[+(?="wages)|\]+[,}]/)
-            .sort()
-            .join(' ')
-        : text
+    const answer = await this.#take(id)
     this.note(`${op} ${target} ${more.replace(/"client":"\w+"/, '')}`, answer)
     return answer
+  }
+
+  /** Compares a kept list as a device does. Its sums cover timestamps, so they must follow from the entries sent. */
+  async checkSums(target: string): Promise<void> {
+    const compare = async (held: number) => {
+      const id = ++this.#lastId
+      this.#send(id, 'compare', target, `,"data":[["",${held}]]`)
+      return (JSON.parse(await this.#take(id)) as { result: [string | Packed[]] }).result[0]
+    }
+    const entries = (await compare(0)) as Packed[]
+    const tree = new HashTree()
+    for (const entry of entries) tree.set(entry[0], unpacked([...entry], '', 0))
+    const sums = await compare(1000)
+    if (typeof sums === 'string') expect(sums, `sums of ${target}`).toBe(tree.sums('').join(' '))
+    // The order is that of the paths' hashes, which differs for generated ids.
+    const texts = entries.map((entry) => withoutTimes(entry.join(' '))).sort()
+    this.note(`compare ${target}`, [typeof sums, ...texts])
   }
 
   /** Notes the frames of all watches. The snapshot for a second subscriber follows those of all writes so far. */
