@@ -43,7 +43,8 @@ test('a device refuses queries by a hidden field, also after a reload without a 
   await expect(reloaded.list(PARTS, { where: { cents: null } })).rejects.toMatchObject(HIDDEN)
   await expect(reloaded.count(PARTS, { sum: 'cents' })).rejects.toMatchObject(HIDDEN)
   const watch = reloaded.watch(PARTS, { orderBy: 'cents' })
-  await expect.poll(() => watch.failure).toMatchObject(HIDDEN)
+  const total = reloaded.watchCount(PARTS, { sum: ['stock', 'cents'] })
+  await expect.poll(() => [watch.failure, total.failure]).toMatchObject([HIDDEN, HIDDEN])
   expect(await reloaded.count(PARTS, { sum: 'stock' })).toMatchObject({ sum: 1 })
 })
 

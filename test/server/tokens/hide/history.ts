@@ -69,6 +69,7 @@ const QUERIES: [options: object, url: string][] = [
 const TOTALS: [options: object, url: string][] = [
   [{ groupBy: 'name', sum: 'level' }, 'groupBy=name&sum=level'],
   [{ sum: 'cents' }, 'sum=cents'],
+  [{ sum: ['level', 'price'] }, 'sum=level&sum=price'],
   [{ groupBy: ['level', 'memo'] }, 'groupBy=level&groupBy=memo'],
   [{ where: { cents: 1 } }, 'count&where=cents:1'],
 ]
@@ -84,6 +85,7 @@ const WATCHES: [op: string, target: string][] = [
   ['watch', 'archive/*'],
   ['watch', 'open/*'],
   ...QUERIES.slice(1).map(([options]): [string, string] => ['watch', target(options)]),
+  ...TOTALS.map(([options]): [string, string] => ['watch', target({ ...options, totals: true })]),
   ...KEPT.map((kept): [string, string] => ['keep', kept]),
   ['keep', target({ where: { cents: 1 } })],
 ]
