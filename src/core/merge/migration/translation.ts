@@ -65,9 +65,16 @@ export function withPairsKept(given: string, filtered: string, steps: readonly S
 /** Translates the entries that a device shows. */
 export class Translator {
   readonly #steps: ReturnType<typeof parseMigrations>
+  readonly #listHidden: (path: string) => readonly string[]
 
-  constructor(migrations: Migrations, refuse: (why: string) => never) {
+  /** @param listHidden lists the fields that permissions hide at a path. A default must not stand in for them. */
+  constructor(
+    migrations: Migrations,
+    refuse: (why: string) => never,
+    listHidden: (path: string) => readonly string[] = () => [],
+  ) {
     this.#steps = parseMigrations(migrations, refuse)
+    this.#listHidden = listHidden
   }
 
   covers(path: string): boolean {
@@ -90,7 +97,9 @@ export class Translator {
   translate<T extends { path: string; data: string | null }>(entry: T, patch?: unknown): T {
     const steps = stepsAt(this.#steps, entry.path)
     if (steps === undefined || entry.data === null) return entry
-    const { data } = translate(entry.data, steps, isRecord(patch) ? keysIn(patch) : undefined)
+    const hidden = this.#listHidden(entry.path).map((name) => keyOf(name))
+    const shown = steps.filter((step) => !hidden.some((key) => touches(step, key)))
+    const { data } = translate(entry.data, shown, isRecord(patch) ? keysIn(patch) : undefined)
     return data === entry.data ? entry : { ...entry, data }
   }
 }

@@ -94,3 +94,23 @@ test.each([
   await untilOnline(phone, false)
   expect((await phone.get(PUMP))!.data).toEqual(SHOWN)
 })
+
+test("a device shows no migration's default in place of a hidden field, so it can save what it has read", async () => {
+  const migrations = { 'firms/*/parts/*': [{ to: 'cents', default: 0 }] }
+  const { node } = await firm({ migrations })
+  const options = {
+    token: tokenOf('ada'),
+    offline: 'app',
+    keep: [PARTS],
+    migrations,
+    directory: await directory(),
+  }
+  for (const stock of [2, 3]) {
+    const phone = connected(node.url, options)
+    if (stock === 2) await phone.sync.caughtUp()
+    await phone.set(PUMP, { ...(await phone.get<Part>(PUMP))!.data, stock })
+    await phone.sync.caughtUp()
+    expect(await readStored(node)).toEqual({ ...SHOWN, stock, cents: 700 })
+    await phone.close()
+  }
+})
