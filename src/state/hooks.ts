@@ -1,6 +1,8 @@
-import { Backlog, type Job, runThrough } from '../core/backlog.ts'
+import { Backlog, type Job, jobOf, runThrough } from '../core/backlog.ts'
 import type { Env } from '../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../core/errors.ts'
+import { GateQueue } from '../store/gate-queue.ts'
+import type { Gate } from '../store/gate.ts'
 
 const FILTERED_AT_ONCE = 32 * 1024
 
@@ -15,8 +17,13 @@ export interface HookFailure {
 export class Hooks {
   readonly report: (failure: HookFailure) => void
   readonly #backlog: Backlog
+  readonly #gated: GateQueue | undefined
+  /** The notifications that the gate has released. */
+  readonly #released: Backlog
 
-  constructor(env: Env, report: (failure: HookFailure) => void) {
+  constructor(env: Env, report: (failure: HookFailure) => void, gate?: Gate) {
+    this.#gated = gate && new GateQueue(gate)
+    this.#released = new Backlog(env)
     this.#backlog = new Backlog(env)
     this.report = report
   }
@@ -60,8 +67,13 @@ export class Hooks {
     }
   }
 
-  /** Runs a hook that can't refuse anything, such as `onChange`. Its errors are only logged. */
+  /** Runs a hook that can't refuse anything, such as `onChange`. Its errors are only logged. It may tell others, so it waits at the gate. */
   notify(hook: string, path: string, run: () => unknown): void {
+    if (!this.#gated?.isHolding && !this.#released.emptied) return this.#notifyNow(hook, path, run)
+    this.#gated!.hold(0, () => this.#released.add(jobOf(() => this.#notifyNow(hook, path, run))))
+  }
+
+  #notifyNow(hook: string, path: string, run: () => unknown): void {
     try {
       const answer = run()
       if (answer instanceof Promise) {

@@ -4,6 +4,7 @@ interface Batch {
   readonly waiting: Promise<void>
   readonly sends: (() => void)[]
   bytes: number
+  isDue: boolean
 }
 
 /** Passes the messages for one receiver through a gate, in their order. */
@@ -25,30 +26,33 @@ export class GateQueue {
     return this.#batches.length > 0 || this.#gate.wait() !== undefined
   }
 
-  /** Calls `send` in a later task: after all that is held, and once the gate passes what has been committed so far. */
+  /** Calls `send` later: after all that is held, and once the gate passes what has been committed so far. */
   hold(bytes: number, send: () => void): void {
-    let batch = this.#batches.at(-1)
-    const waiting = this.#gate.wait() ?? batch?.waiting ?? Promise.resolve()
-    if (batch?.waiting !== waiting) {
-      batch = { waiting, sends: [], bytes: 0 }
-      if (this.#batches.push(batch) === 1) void this.#sendAll()
-    }
+    const last = this.#batches.at(-1)
+    const waiting = this.#gate.wait() ?? last?.waiting ?? Promise.resolve()
+    const batch = last?.waiting === waiting ? last : this.#addBatch(waiting)
     batch.sends.push(send)
     batch.bytes += bytes
     this.bytes += bytes
   }
 
-  async #sendAll(): Promise<void> {
-    for (let batch; (batch = this.#batches[0]);) {
-      await batch.waiting
+  #addBatch(waiting: Promise<void>): Batch {
+    const batch: Batch = { waiting, sends: [], bytes: 0, isDue: false }
+    this.#batches.push(batch)
+    void waiting.then(() => {
+      batch.isDue = true
+      this.#sendDue()
+    })
+    return batch
+  }
+
+  #sendDue(): void {
+    for (let batch; (batch = this.#batches[0])?.isDue;) {
       // A message that one of these causes is added behind them.
       for (const send of batch.sends) send()
       this.#batches.shift()
       this.bytes -= batch.bytes
-      const isLast = this.#batches.length === 0
-      // This may hold a message, which starts the next loop.
-      this.#released?.()
-      if (isLast) return
     }
+    this.#released?.()
   }
 }

@@ -95,6 +95,15 @@ export class Gate {
     return this.#waits.keys().some((needed) => needed > commit)
   }
 
+  /** Begins an outage: all output passes until the sender is idle again. */
+  giveUp(): void {
+    if (this.hasEnded) return
+    this.hasOutage = true
+    this.#toldUpTo = Infinity
+    this.#release(Infinity)
+    this.#listener?.()
+  }
+
   /** Lets all output pass, now and later. */
   end(): void {
     this.hasEnded = true
@@ -117,11 +126,6 @@ export class Gate {
   }
 
   #startPatience(): void {
-    this.#cancelPatience ??= this.#env.setTimer(PATIENCE_MS, () => {
-      this.hasOutage = true
-      this.#toldUpTo = Infinity
-      this.#release(Infinity)
-      this.#listener?.()
-    })
+    this.#cancelPatience ??= this.#env.setTimer(PATIENCE_MS, () => this.giveUp())
   }
 }

@@ -56,6 +56,8 @@ export const operations: Record<string, Operation> = {
 /** Serves the routes of `docs/reference/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams, keepsEvents: boolean) {
   return async function cluster(app: FastifyInstance): Promise<void> {
+    // A lease must not run out while the node waits for its backup.
+    app.addHook('onRoute', (route) => void (route.config = { ...route.config, showsNoData: true }))
     app.removeAllContentTypeParsers()
     app.addContentTypeParser(
       '*',

@@ -16,6 +16,7 @@ import { operations } from './operations.ts'
 import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
 import { Retirement } from './retirement.ts'
 import { hasSingleRegistry, sharingFindings } from './sharing.ts'
+import { gateMethods } from '../../state/gated.ts'
 import { resolveUrlConsumers } from './url-consumers.ts'
 
 /**
@@ -33,7 +34,7 @@ export async function eventsFeature(
     tls: accessControl.peerTls,
     reach: reachOf(options.allowedPeerNetworks),
   }
-  const urlConsumers = resolveUrlConsumers(options.consumers, env, logger)
+  const urlConsumers = resolveUrlConsumers(options.consumers, env, logger, store.gate)
   const database = new DatabaseLinks(env, store.nodeId)
   const events = await openEventNode({
     ...{ ...calls, env, logger, database, id: store.nodeId },
@@ -53,7 +54,9 @@ export async function eventsFeature(
   let members = (): MembershipStatus['members'] => []
   return {
     name: 'events',
-    members: { events: events.coordinator },
+    members: {
+      events: store.gate ? gateMethods(events.coordinator, store.gate) : events.coordinator,
+    },
     operations,
     attach(parts) {
       database.attach(parts.links)

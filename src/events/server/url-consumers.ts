@@ -4,6 +4,7 @@ import { type Message, ResponseError, ResponseTimeout } from '../../core/receive
 import { type Logger, warnOperator } from '../../server/log.ts'
 import { invalid } from '../../server/options/kinds.ts'
 import type { ByName } from '../../server/receivers/options.ts'
+import type { Gate } from '../../store/gate.ts'
 import { Receiver } from '../../server/receivers/receiver.ts'
 import { startKey, type UrlOptions } from '../consumers/url-consumer.ts'
 import type { UrlConsumerOptions } from './table.ts'
@@ -24,12 +25,13 @@ export function resolveUrlConsumers(
   consumers: ByName<UrlConsumerOptions>,
   env: Env,
   logger: Logger,
+  gate?: Gate,
 ): Resolved[] {
   return Object.entries(consumers).map(([name, given]) => {
     const option = `consumers.${name}`
     const { by, batchSize, deadLetterOn, shared: isShared = false, perNode } = given
     if (perNode && isShared) invalid(`${option}.perNode`, perNode, 'it needs shared: false')
-    const receiver = new Receiver(option, given, env, TIMEOUT_MS)
+    const receiver = new Receiver(option, { ...given, gate }, env, TIMEOUT_MS)
     const from = startKey(given.from, wallMs(env))
     if (from === undefined && given.from !== undefined)
       invalid(`${option}.from`, given.from, 'use start, now, an event key or an ISO 8601 time')

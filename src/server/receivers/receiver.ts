@@ -7,6 +7,7 @@ import { reasonOf } from '../../core/reason.ts'
 import { type Message, ResponseError, ResponseTimeout } from '../../core/receiver.ts'
 import { send, textWithin } from '../../runtime/http.ts'
 import { proxyHost, proxyRemark } from '../../runtime/proxy.ts'
+import type { Gate } from '../../store/gate.ts'
 import { VERSION } from '../version.ts'
 import { readHeaders, readSecrets } from './credentials.ts'
 
@@ -16,6 +17,11 @@ export interface ReceiverOptions {
   readonly headersFile?: string | undefined
   /** Default: the receiver's base time, and more for a large body. */
   readonly timeoutMs?: number | undefined
+}
+
+interface ReceiverParts extends ReceiverOptions {
+  /** Set if requests wait for the node's continuous backup. */
+  readonly gate?: Gate | undefined
 }
 
 const BASE_TIMEOUT_MS = 30_000
@@ -31,7 +37,7 @@ const MAX_RESPONSE_MS = 1000
 export class Receiver {
   readonly url: URL
   readonly #name: string
-  readonly #options: ReceiverOptions
+  readonly #options: ReceiverParts
   readonly #env: Env
   readonly #baseTimeoutMs: number
 
@@ -39,7 +45,7 @@ export class Receiver {
    * @param name the option that `options` come from, such as `webhooks.books`
    * @throws SKERRY_OPTION_INVALID
    */
-  constructor(name: string, options: ReceiverOptions, env: Env, baseTimeoutMs = BASE_TIMEOUT_MS) {
+  constructor(name: string, options: ReceiverParts, env: Env, baseTimeoutMs = BASE_TIMEOUT_MS) {
     this.#name = name
     this.#options = options
     this.#env = env
@@ -50,6 +56,8 @@ export class Receiver {
   }
 
   readonly send = async (message: Message, stop?: AbortSignal): Promise<void> => {
+    const waiting = this.#options.gate?.wait()
+    if (waiting) await waiting.then(() => stop?.throwIfAborted())
     const response = await this.#post(message, stop)
     const responder = this.#responderOf(response)
     const cancel = this.#env.setTimer(MAX_RESPONSE_MS, () => response.destroy())

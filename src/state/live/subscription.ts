@@ -61,6 +61,10 @@ export class Subscription {
     this.#events = events
   }
 
+  get isClosed(): boolean {
+    return this.#closed
+  }
+
   get caller(): string | undefined {
     return this.#subscriber.caller
   }

@@ -28,7 +28,7 @@ export interface TaskRecord {
   readonly cron?: string
 }
 
-/** A task whose `run` sets another one. */
+/** The task whose `run`, or the call whose action, sets a task. */
 export interface ParentTask {
   readonly key: string
   /** Set if it may have run before a loss: the timestamp up to which it had not. */

@@ -1,6 +1,9 @@
 /** A place for objects that never change: a prefix in an S3 bucket, or a folder. */
 export interface Bucket {
-  put(name: string, bytes: Uint8Array): Promise<void>
+  /** @param note a line of ASCII that is stored unencrypted beside the object, by the same request */
+  put(name: string, bytes: Uint8Array, note?: string): Promise<void>
+  /** Reads the note of the last object in its folder. A bucket need not keep earlier ones. */
+  getNote(name: string): Promise<string | undefined>
   /** Resolves to undefined if there is no such object. */
   get(name: string): Promise<Uint8Array | undefined>
   /**

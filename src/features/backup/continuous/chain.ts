@@ -43,6 +43,12 @@ export class Chain {
       .reverse()
   }
 
+  /** Counts the segments that a restore would replay after a base. */
+  countSegmentsAfter(base: Base): number {
+    const first = this.#links.findIndex(({ run }) => run.id === base.run)
+    return this.#links.slice(first).reduce((sum, { segments }) => sum + segments, -base.from)
+  }
+
   /** Lists the segments after a base, up to a moment. */
   async follow(base: Base, moment: Moment = NEWEST): Promise<Replay> {
     const segments: Segment[] = []

@@ -59,16 +59,17 @@ export class Retries {
    * @param putFailed is called after each failed try of an upload
    */
   wrap(bucket: Bucket, signal: AbortSignal, putFailed: () => void): Bucket {
-    async function put(name: string, bytes: Uint8Array): Promise<void> {
+    async function put(name: string, bytes: Uint8Array, note?: string): Promise<void> {
       try {
-        await bucket.put(name, bytes)
+        await bucket.put(name, bytes, note)
       } catch (error) {
         putFailed()
         throw error
       }
     }
     return {
-      put: (name, bytes) => this.run(signal, () => put(name, bytes)),
+      put: (name, bytes, note) => this.run(signal, () => put(name, bytes, note)),
+      getNote: (name) => this.run(signal, () => bucket.getNote(name)),
       get: (name) => this.run(signal, () => bucket.get(name)),
       list: (folder, after) => this.run(signal, () => bucket.list(folder, after)),
       async delete(name) {

@@ -1,12 +1,20 @@
 import type { Finding } from '../../../core/fleet/findings.ts'
 import { counted, listed, spanOf } from '../../../core/fleet/format.ts'
+import { PATIENCE_MS } from '../../../store/gate.ts'
 import { NOTICE_FILE } from '../continuous/names.ts'
 import type { Problem } from './findings.ts'
 
 /** The time beyond `within` for which the bucket may be behind or fail without a finding. */
 export const GRACE_MS = 18_000
 
+/** Above this number of segments in a day, their requests cost about a dollar at Amazon. */
+const COSTLY_SEGMENTS = 200_000
+
 export interface ContinuousStatus {
+  /** True while the bucket lacks what the node has told others, although it should wait. */
+  readonly hasOutage: boolean
+  /** The number of segments in the last 24 hours, if the node waits for them. */
+  readonly awaitedSegments: number
   readonly to: string
   /** The age of the oldest write that a restore would lack, if that is too long. */
   readonly lateMs: number | undefined
@@ -26,7 +34,17 @@ export interface ContinuousStatus {
 }
 
 export function diagnoseContinuous(node: string, status: ContinuousStatus): Finding[] {
-  const finders = [findMissing, findDelay, findRivals, findFault, findFiles, findUsers, findKept]
+  const finders = [
+    findMissing,
+    findOutage,
+    findDelay,
+    findRivals,
+    findFault,
+    findFiles,
+    findUsers,
+    findKept,
+    findCost,
+  ]
   return finders.flatMap((find) => {
     const problem = find(status)
     return problem ? { kind: 'backup', node, ...problem } : []
@@ -39,6 +57,26 @@ function findMissing({ to, isMissing }: ContinuousStatus): Problem | undefined {
     urgency: 'now',
     says: `has not found its earlier backup in ${to}, and has begun a new one there.`,
     advice: `If its disk is not mounted, the new backup may be on the same disk as the data: mount it. Otherwise find out what has deleted it. To accept the loss, delete ${NOTICE_FILE} there.`,
+  }
+}
+
+function findOutage({ to, hasOutage, failure }: ContinuousStatus): Problem | undefined {
+  if (!hasOutage) return undefined
+  return {
+    urgency: 'now',
+    says: `has an outage of its backup, and answers without waiting for ${to}: ${failure ?? `that has taken over ${spanOf(PATIENCE_MS)}`}.`,
+    advice:
+      'A restore would now lose work that users have seen. Fix that. The node keeps trying, and waits again once it has caught up.',
+  }
+}
+
+function findCost({ to, awaitedSegments }: ContinuousStatus): Problem | undefined {
+  if (awaitedSegments <= COSTLY_SEGMENTS) return undefined
+  return {
+    urgency: 'later',
+    says: `has sent ${counted(awaitedSegments, 'segment')} to ${to} within a day, since its answers wait for them.`,
+    advice:
+      'Your provider may charge for each. With --backup-wait never, the node sends one every few seconds, but a restore can lose calls that were answered.',
   }
 }
 

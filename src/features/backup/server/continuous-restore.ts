@@ -76,6 +76,7 @@ function retryReads(bucket: Bucket, signal: AbortSignal): Bucket {
     put: bucket.put.bind(bucket),
     delete: bucket.delete.bind(bucket),
     get: (name) => retry(() => bucket.get(name)),
+    getNote: (name) => retry(() => bucket.getNote(name)),
     list: (folder, after) => retry(() => bucket.list(folder, after)),
   }
 }

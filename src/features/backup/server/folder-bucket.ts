@@ -10,6 +10,9 @@ import { nameHeader } from '../continuous/names.ts'
 /** The ending of an object that is being written. After a crash, it is listed and deleted with its base or file. */
 const DRAFT = '.draft'
 
+/** The ending of the file beside a folder that has its last note. */
+const NOTE = '.note'
+
 /** A folder that serves as a bucket, such as one on a second disk or a share. */
 export class FolderBucket implements Bucket {
   readonly #dir: string
@@ -22,13 +25,17 @@ export class FolderBucket implements Bucket {
     return this.#dir
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
+  async put(name: string, bytes: Uint8Array, note?: string): Promise<void> {
     const file = join(this.#dir, name)
     try {
       const made = await mkdir(dirname(file), { recursive: true, mode: PRIVATE_DIRECTORY })
       await writeFile(file + DRAFT, bytes, { flush: true, mode: PRIVATE_FILE })
       await rename(file + DRAFT, file)
       await (made === undefined ? syncPath : syncUpwards)(dirname(file))
+      if (note === undefined) return
+      const noteFile = dirname(file) + NOTE
+      await writeFile(noteFile + DRAFT, note, { mode: PRIVATE_FILE })
+      await rename(noteFile + DRAFT, noteFile)
     } catch (error) {
       throw this.#explain(error)
     }
@@ -36,6 +43,10 @@ export class FolderBucket implements Bucket {
 
   get(name: string): Promise<Uint8Array | undefined> {
     return this.#unlessMissing(readFile(join(this.#dir, name)))
+  }
+
+  getNote(name: string): Promise<string | undefined> {
+    return this.#unlessMissing(readFile(dirname(join(this.#dir, name)) + NOTE, 'utf8'))
   }
 
   async list(folder: string, after = ''): Promise<string[]> {

@@ -5,13 +5,19 @@ import type { World } from '../../../../src/sim/world.ts'
 /** A bucket that answers at once. */
 export class MemoryBucket implements Bucket {
   readonly objects: Map<string, Uint8Array>
+  readonly notes = new Map<string, string | undefined>()
 
   constructor(objects: Iterable<[string, Uint8Array]> = []) {
     this.objects = new Map(objects)
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
+  async put(name: string, bytes: Uint8Array, note?: string): Promise<void> {
     this.objects.set(name, bytes)
+    this.notes.set(name, note)
+  }
+
+  async getNote(name: string): Promise<string | undefined> {
+    return this.notes.get(name)
   }
 
   async get(name: string): Promise<Uint8Array | undefined> {
@@ -75,13 +81,14 @@ export class RemoteBucket extends MemoryBucket {
         })
       })
     return {
-      put: (name, bytes) =>
+      put: (name, bytes, note) =>
         call(
           `put ${name}`,
-          async () => (this.drops(name) ? undefined : this.put(name, bytes)),
+          async () => (this.drops(name) ? undefined : this.put(name, bytes, note)),
           bytes.length,
         ),
       get: (name) => call(`get ${name}`, () => this.get(name)),
+      getNote: (name) => call(`get ${name}`, () => this.getNote(name)),
       list: (folder, after) => call('list', () => this.list(folder, after)),
       delete: (name) => call(`delete ${name}`, () => this.delete(name)),
     }
