@@ -6,6 +6,9 @@ import type { State } from './state.ts'
 // The node's program may pass on whatever it is told, so its results are output too. Skerry's own parts use the
 // originals: their output waits where it leaves the node.
 
+/** A scan is read this far ahead of the gate. Otherwise each of its items could cost a round trip to the bucket. */
+const MAX_HELD_ITEMS = 100
+
 type Method = (...given: unknown[]) => unknown
 
 /** Makes a function whose promise settles, or whose items come, only once the gate has passed them. */
@@ -78,8 +81,12 @@ function isGenerator(value: unknown): value is AsyncGenerator {
 }
 
 async function* gateItems<T>(items: AsyncIterable<T>, gate: Gate): AsyncGenerator<T, void> {
+  const held: T[] = []
   for await (const item of items) {
+    if (held.push(item) < MAX_HELD_ITEMS && gate.wait()) continue
     await gate.wait()
-    yield item
+    yield* held.splice(0)
   }
+  await gate.wait()
+  yield* held
 }

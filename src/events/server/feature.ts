@@ -55,7 +55,10 @@ export async function eventsFeature(
   return {
     name: 'events',
     members: {
-      events: store.gate ? gateMethods(events.coordinator, store.gate) : events.coordinator,
+      events:
+        store.gate?.mode === 'all'
+          ? gateMethods(events.coordinator, store.gate)
+          : events.coordinator,
     },
     operations,
     attach(parts) {

@@ -1,0 +1,298 @@
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { PassThrough } from 'node:stream'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { connect } from '../../../src/client.ts'
+import { generateKey } from '../../../src/events.ts'
+import { createServer, type Server, type TaskTry } from '../../../src/index.ts'
+import type { Reads } from '../../../src/core/reads.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { account, bearer, tokenFileWith, tokenOf } from '../users/fleet.ts'
+import { accept, receiver } from '../webhooks/receiver.ts'
+import { restoreFrom } from './continuous.ts'
+import { BILLING, HeldBucket, startWaiting } from './held-bucket.ts'
+
+// Each kind of output, beside a bucket that holds a segment back.
+
+const ORDER = { item: 'lamp' }
+
+function openSocket({ url }: Server, path: string) {
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/${path}`)
+  onTestFinished(() => socket.terminate())
+  return { socket, next: async () => String((await once(socket, 'message'))[0]) }
+}
+
+function openClient({ url }: Server) {
+  const client = connect(url)
+  onTestFinished(async () => void (await client.close()))
+  return client
+}
+
+async function createReceiver() {
+  const books = await receiver()
+  const { promise, resolve } = Promise.withResolvers<void>()
+  books.respond = (response) => [accept(response), resolve()]
+  return { ...books.hook, arrival: promise }
+}
+
+test('a restore has a call as soon as that is answered', async () => {
+  const { bucket, node, decide, expectHeld } = await startWaiting()
+  bucket.hold()
+  const { answer } = await decide(ORDER)
+  expect(await (await expectHeld(answer)).json()).toMatchObject({ result: 1 })
+  expect(await (await restoreFrom(node.to)).read('a/1')).toEqual(ORDER)
+})
+
+test.for([
+  ['a/1', 200],
+  ['a/*', 200],
+  ['a/2', 404],
+  ['a//', 400],
+  ['_skerry/export', 200],
+  ['_skerry/backup', 200],
+  ['_skerry/history/a/1', 200],
+  ['_skerry/feed/a/*', 200],
+] as const)('GET %s waits for an earlier decision', async ([path, status]) => {
+  const { bucket, request, decide, expectHeld } = await startWaiting()
+  bucket.hold()
+  await decide(ORDER)
+  const response = await expectHeld(request(path))
+  await response.arrayBuffer()
+  expect(response.status).toBe(status)
+})
+
+test('health, status, metrics and the cluster answer while the bucket does not', async () => {
+  const { bucket, node, request, decide } = await startWaiting({ ...BILLING, cluster: {} })
+  bucket.hold()
+  await decide()
+  for (const path of ['healthz', 'readyz', '_skerry/status', 'metrics', '_skerry/cluster'])
+    expect((await request(path)).status, path).toBe(200)
+  expect(node.findings()).toBe('')
+})
+
+test("a stream of the app's own route waits for a decision after its first chunk", async () => {
+  const bucket = new HeldBucket()
+  const backup = { to: scratchDir(), within: '30m' }
+  const server = await createServer({ ...BILLING, port: 0, data: scratchDir(), backup })
+  onTestFinished(() => server.close())
+  const stream = new PassThrough()
+  server.app.get('/stream', async () => stream)
+  await server.listen()
+  await expect.poll(() => bucket.requests.join()).toMatch(/put \S*base\S*json/)
+  stream.write('first')
+  const reader = (await fetch(`${server.url}/stream`)).body!.getReader()
+  await reader.read()
+
+  bucket.hold()
+  const calling = server.state.push('bill/*', ORDER)
+  await bucket.whenHolding()
+  stream.end('second')
+  let hasArrived = false
+  const reading = reader.read().finally(() => (hasArrived = true))
+  for (let round = 0; round < 10; round++) await fetch(`${server.url}/healthz`)
+  expect(hasArrived).toBe(false)
+  bucket.release()
+  expect(Buffer.from((await reading).value).toString()).toBe('second')
+  expect((await reader.read()).done).toBe(true)
+  await calling
+})
+
+test('a subscription of a socket gets a decision only after the bucket', async () => {
+  const { bucket, server, decide, expectHeld } = await startWaiting()
+  const { next } = openSocket(server, 'a/*')
+  await next()
+  bucket.hold()
+  const update = next()
+  await decide(ORDER)
+  expect(await expectHeld(update)).toContain('lamp')
+})
+
+test("a client's watch and answers wait, and keep their order", async () => {
+  const { bucket, server, expectHeld } = await startWaiting()
+  const client = openClient(server)
+  const seen: string[] = []
+  client.watch('a/*', (list) => seen.push(`${list.length} invoices`))
+  await expect.poll(() => seen.splice(0)).toEqual(['0 invoices'])
+  bucket.hold()
+  const call = client.push('bill/*', ORDER).then(() => seen.push('answer'))
+  await expectHeld(Promise.race([call, expect.poll(() => seen.length).toBeGreaterThan(0)]))
+  await call
+  expect(seen).toEqual(['1 invoices', 'answer'])
+})
+
+test('a held greeting has the time at which it leaves', async () => {
+  const { bucket, node, server, decide, expectPending } = await startWaiting()
+  bucket.hold()
+  await decide()
+  const { socket, next } = openSocket(server, '_skerry/live?protocol=2')
+  const greeting = next()
+  await once(socket, 'open')
+  await expectPending(greeting)
+  node.clock.skip(1000)
+  const releasedAt = server.store.time()
+  bucket.release()
+  const [, time] = /"time":(\d+)/.exec(await greeting)!
+  expect(BigInt(time!)).toBeGreaterThanOrEqual(releasedAt)
+})
+
+test('a webhook waits for the decision that it reports', async () => {
+  const { arrival, ...hook } = await createReceiver()
+  const { bucket, decide, expectHeld } = await startWaiting({ ...BILLING, webhooks: { hook } })
+  bucket.hold()
+  await decide()
+  await expectHeld(arrival)
+})
+
+test('a consumer with a URL waits for an earlier decision', async () => {
+  const { arrival, url, secretFile } = await createReceiver()
+  const consumers = { books: { url, secretFile } }
+  const { bucket, server, post, decide, expectHeld } = await startWaiting({ ...BILLING, consumers })
+  await server.joined()
+  bucket.hold()
+  await decide()
+  const putting = post('_skerry/events', ORDER)
+  await expect.poll(() => server.status().events!.puts.acknowledged).toBe(1)
+  await expectHeld(arrival)
+  expect((await putting).status).toBe(201)
+})
+
+const IN_PROCESS: Record<string, (server: Server) => Promise<unknown>> = {
+  get: ({ state }) => state.get('a/1'),
+  list: ({ state }) => state.list('a/*'),
+  'a plain write': ({ state }) => state.set('notes/1', 1),
+  'a refusal': ({ state }) => state.set('a/1', 1, { ifNoneMatch: '*' }).catch(String),
+  'a transaction': ({ state }) => state.transaction(() => []),
+  'a read of text': ({ state }) => state.text.get('a/1'),
+  follow: ({ state }) => state.follow('a/*').next(),
+  'a new watch': ({ state }) => new Promise((resolve) => state.watch('a/*', resolve)),
+}
+
+test.for(Object.keys(IN_PROCESS))("in the node's process, %s waits", async (name) => {
+  const { bucket, server, decide, expectHeld } = await startWaiting()
+  bucket.hold()
+  await decide(ORDER)
+  await expectHeld(IN_PROCESS[name]!(server))
+})
+
+test('SQL waits for a decision that it shows', async () => {
+  const { bucket, server } = await startWaiting({ tasks: { 'a/*': { effect() {} } } })
+  // Nobody waits for this write, so only the query can ask for a segment.
+  await server.store.write([{ path: 'a/1', decide: () => '{"dueAt":null}' }])
+  const before = bucket.segmentCount
+  expect(await server.sql("select path from entries where path = 'a/1'")).toHaveLength(1)
+  expect(bucket.segmentCount).toBe(before + 1)
+})
+
+test("watches and hooks in the node's process wait, and come before the call's result", async () => {
+  const seen: string[] = []
+  const hooks = {
+    afterWrite: () => void seen.push('afterWrite'),
+    onChange: () => void seen.push('onChange'),
+  }
+  const options = { ...BILLING, filters: { 'a/*': hooks } }
+  const { bucket, server, expectPending } = await startWaiting(options)
+  server.state.watch('a/*', (list) => seen.push(`${list.length} invoices`))
+  await expect.poll(() => seen.splice(0)).toEqual(['0 invoices'])
+  bucket.hold()
+  const call = server.state.push('bill/*', ORDER)
+  await expectPending(call)
+  expect(seen).toEqual([])
+  bucket.release()
+  await call
+  expect(seen.sort()).toEqual(['1 invoices', 'afterWrite', 'onChange'])
+})
+
+test('an effect waits for its try, and a read in it for plain writes', async () => {
+  const begun = Promise.withResolvers<Reads>()
+  const ended = Promise.withResolvers<void>()
+  const effect = (read: Reads, _data: unknown, _task: TaskTry) => {
+    begun.resolve(read)
+    return ended.promise
+  }
+  const { bucket, server, post, expectHeld } = await startWaiting({
+    tasks: { 'charges/*': { effect } },
+  })
+  onTestFinished(() => ended.resolve())
+  bucket.hold()
+  void post('charges/1', { dueAt: 0 })
+  await expect
+    .poll(async () => (await server.store.read('charges/1'))?.data ?? '')
+    .toContain('"tries":1')
+  const read = await expectHeld(begun.promise)
+
+  bucket.hold()
+  await server.state.set('address', 'Oslo')
+  expect((await expectHeld(read.get('address')))!.data).toBe('Oslo')
+})
+
+test('the cancel of a task is a decision', async () => {
+  const { bucket, server, expectHeld } = await startWaiting({
+    tasks: { 'charges/*': { effect() {} } },
+  })
+  await server.state.set('charges/1', { dueAt: Date.now() + 86_400_000 })
+  bucket.hold()
+  await expectHeld(server.state.delete('charges/1'))
+})
+
+test('a decision waits for the file that it names, and for no other', async () => {
+  const { bucket, node, server, post, expectHeld } = await startWaiting()
+  bucket.hold(/^put files/)
+  const photo = await server.putFile(new Blob(['a photo']))
+  await bucket.whenHolding()
+  expect((await post('bill/*', {})).status).toBe(200)
+  await expectHeld(post('bill/*', { photo }))
+  const restored = await (await restoreFrom(node.to)).open()
+  expect(await (await fetch(`${restored.url}/_skerry/files/a/2?file=${photo.$file}`)).text()).toBe(
+    'a photo',
+  )
+})
+
+test("under 'all', a plain write, an event and an upload wait", async () => {
+  const { bucket, server, post, request, expectHeld } = await startWaiting(
+    { events: {} },
+    { wait: 'all' },
+  )
+  await server.joined()
+  const outputs = [
+    [/log/, () => post('notes/1', {})],
+    [/log/, () => post('_skerry/events', {})],
+    [/^put files/, () => request('_skerry/files', { method: 'POST', body: 'a photo' })],
+  ] as const
+  for (const [pattern, send] of outputs) {
+    bucket.hold(pattern)
+    expect((await expectHeld(send())).ok).toBe(true)
+  }
+  bucket.hold()
+  const putting = server.events.put(generateKey(), ORDER)
+  await bucket.whenHolding()
+  const scan = server.events.scan().next()
+  await expectHeld(Promise.race([putting, scan]))
+  expect((await scan).done).toBe(false)
+})
+
+test("under 'all', a restore has each change of users that the node has shown", async () => {
+  const boss = { name: 'boss', token: tokenOf('boss'), roles: ['operator'] }
+  const { path: tokenFile, change } = await tokenFileWith({ tokens: [boss], people: [] })
+  const { bucket, node, request, expectHeld } = await startWaiting(
+    { tokenFile, managePeople: true },
+    { wait: 'all' },
+  )
+  const headers = bearer(boss.token)
+  const restoreUsers = async () => {
+    const file = `${scratchDir()}/tokens.json`
+    await restoreFrom(node.to, ['--token-file', file])
+    return readFile(file, 'utf8')
+  }
+  const listUsers = async () => (await request('_skerry/people', { headers })).text()
+  await listUsers()
+
+  await change({ people: [await account('ada')] })
+  await expect.poll(() => (node.clock.skip(500), listUsers())).toContain('ada')
+  expect(await restoreUsers()).toContain('"ada"')
+
+  bucket.hold()
+  const body = JSON.stringify({ name: 'bob', roles: ['reader'] })
+  await expectHeld(request('_skerry/people', { method: 'POST', headers, body }))
+  expect(await restoreUsers()).toContain('"bob"')
+})
