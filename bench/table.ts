@@ -14,6 +14,7 @@ import { COUCHDB } from './lib/couchdb.ts'
 import { writeDataSet } from './lib/data-set.ts'
 import { startNode } from './lib/node.ts'
 import { isInstalled, pathOf } from './lib/program.ts'
+import { backupWait } from './table/backup-wait.ts'
 import { catchUp } from './table/catch-up.ts'
 import { continuousBackup } from './table/continuous-backup.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
@@ -54,6 +55,7 @@ const QUESTIONS = {
   socketWrites,
   storeWrites,
   continuousBackup,
+  backupWait,
   transactions,
   requests,
   seenElsewhere,

@@ -39,6 +39,22 @@ async function serve(flags: string[], env: Record<string, string>) {
   return { command, url, post, sent: () => expect.poll(readBehind).toBe(0) }
 }
 
+test("an S3 server keeps an object's note, and leaves its bytes alone", async () => {
+  const bucket = new S3Bucket(createAddress(), s3.environment())
+  try {
+    const note = '0123456789abcdef.2.m5x1 fedcba9876543210.1.m5x0 sig_na-ture'
+    await bucket.put('log/1', Buffer.from('first'))
+    await bucket.put('log/2', Buffer.from('second'), note)
+    expect([await bucket.getNote('log/1'), await bucket.getNote('log/2')]).toEqual([
+      undefined,
+      note,
+    ])
+    expect(String(await bucket.get('log/2'))).toBe('second')
+  } finally {
+    bucket.close()
+  }
+})
+
 test('a killed node returns from an S3 server with its entries and files, and does not start empty', async () => {
   const { encryptTo, identity } = await createKeyPair()
   const to = createAddress()

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { PassThrough } from 'node:stream'
@@ -246,6 +247,16 @@ test('a decision waits for the file that it names, and for no other', async () =
   expect(await (await fetch(`${restored.url}/_skerry/files/a/2?file=${photo.$file}`)).text()).toBe(
     'a photo',
   )
+})
+
+test('the upload of a file that a decision has named waits for that file', async () => {
+  const { bucket, post, request, expectHeld } = await startWaiting()
+  const body = 'a late photo'
+  const photo = { $file: hash('sha256', body), size: body.length, type: 'image/png' }
+  expect((await post('bill/*', { photo })).status).toBe(200)
+  bucket.hold(/^put files/)
+  const upload = request('_skerry/files', { method: 'POST', body })
+  expect((await expectHeld(upload)).status).toBe(200)
 })
 
 test("under 'all', a plain write, an event and an upload wait", async () => {

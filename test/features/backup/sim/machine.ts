@@ -10,6 +10,7 @@ import type { World } from '../../../../src/sim/world.ts'
 import { Changes } from '../../../../src/store/backup/changes.ts'
 import { joinedBackup } from '../../../../src/store/backup/joined.ts'
 import { backupBytes } from '../../../../src/store/disk/backup.ts'
+import { Gate, type GateMode } from '../../../../src/store/gate.ts'
 import { LocalStore } from '../../../../src/store/local.ts'
 import type { CommitObserver, StoreEngine } from '../../../../src/store/store-engine.ts'
 import type { RemoteBucket } from './bucket.ts'
@@ -18,6 +19,7 @@ import { createEngines, DATABASES, type Engines, fingerprint, keepAsIs } from '.
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
 export const KEEP_FOR_MS = 3 * DAY_MS
+export const BASE_SEGMENTS = 30
 
 export type Defect =
   | 'drops a segment'
@@ -61,6 +63,8 @@ export class Machine {
   mark: Mark = {}
   /** Takes effect at the next start. */
   keepForMs = KEEP_FOR_MS
+  /** Takes effect at the next start. */
+  gateMode: GateMode | undefined
   positions: Record<string, string> = {}
   /** The states after the acknowledged writes of users from which the present data stems. */
   writes: Boundary[] = []
@@ -83,7 +87,7 @@ export class Machine {
     const { world, bucket, defect } = this.#site
     const process = new Process(world, `${this.#name} ${++this.#starts}`)
     const env = simulatedEnv(world, process, this.clock, world.random)
-    const changes = new Changes(env)
+    const changes = new Changes(env, this.gateMode && new Gate(env, this.gateMode))
     changes.initialPositions = { ...this.positions }
     const open = (name: keyof Engines) =>
       this.#open(name, env, hasBackup ? changes.observe(name) : undefined)
@@ -102,7 +106,7 @@ export class Machine {
         },
         ...{ databases: DATABASES, settings: '', withinMs: 2000, mark: this.mark },
         location: defect === 'forgets its bucket' ? process.name : 'bucket',
-        ...{ partBytes: 500, maxQueuedBytes: 12_000 },
+        ...{ partBytes: 500, maxQueuedBytes: 12_000, baseSegments: BASE_SEGMENTS },
         keepForMs: defect === 'keeps too little' ? DAY_MS / 2 : this.keepForMs,
         files: {
           list: () => volume.list(),
