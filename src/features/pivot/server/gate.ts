@@ -1,6 +1,7 @@
 import type { FastifyRequest } from 'fastify'
 import type { Entry } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { listHiddenFrom } from '../../../state/rules/hidden-fields.ts'
 import type { State } from '../../../state/state.ts'
 import {
   type Authenticator,
@@ -77,8 +78,12 @@ export class PivotGate {
   /** Returns a function that applies the write filters to a request's data. Undefined for trusted peer nodes. */
   admission({ principal }: FastifyRequest) {
     if (isNode(principal)) return undefined
-    return (path: string, data: string, before: Entry | undefined) =>
-      this.#filters.admitted(path, data, principal, before)
+    return (path: string, data: string, before: Entry | undefined) => {
+      // A peer's version is stored whole, so it would set or erase the fields that this caller can't see.
+      if (listHiddenFrom(principal, { path, created: 0n }).length > 0)
+        throw skerryError('FIELD_HIDDEN', path, 'it hides fields, so write by REST or a client')
+      return this.#filters.admitted(path, data, principal, before)
+    }
   }
 
   /**

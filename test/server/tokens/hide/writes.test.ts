@@ -43,6 +43,14 @@ test('no way to write changes a hidden field, whether it names the field or omit
   }
 })
 
+test('the role cannot replace an entry as a pivot peer would', async () => {
+  const { node } = await firm({ keys: [PARTS] })
+  const body = `{"created":${node.store.nextStamp()},"updated":0,"data":{}}`
+  const answer = await new Caller(node, 'ada').ask('POST', `/_pivot/pivot/${PUMP}`, body)
+  expect(answer).toContain(HIDDEN.code)
+  expect(await readStored(node)).toEqual({ ...SHOWN, cents: 700 })
+})
+
 test('an entry with hidden fields stays an object, also while it is out of sight', async () => {
   const rights = [
     { verbs: ['read'], paths: [PARTS], where: { stock: 1 }, hide: ['cents'] },
