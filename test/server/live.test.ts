@@ -55,6 +55,7 @@ test('a client is greeted with all that it needs, and gets the time on request',
     stops: true,
     groups: true,
     nullIsMissing: true,
+    totals: true,
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
   const time = Number(node.store.time())
