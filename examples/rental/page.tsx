@@ -133,7 +133,7 @@ function Company({ company }: { company: string }) {
     <section aria-label={company}>
       <h1>{company}</h1>
       {!complete && <p role="status">{failure?.message ?? 'Some entries have not arrived yet.'}</p>}
-      <p>Invoiced in all: {invoiced ? money(invoiced.sum!) : '…'}</p>
+      <p>Invoiced in all: {invoiced ? money(invoiced.sum) : '…'}</p>
       <h2>Bookings</h2>
       <Form
         button="Book"

@@ -44,7 +44,7 @@ function measureBlame(paths: ReturnType<FindIssues>): (field: Field) => number {
     )
 }
 
-function setNull(data: unknown, field: Field): void {
+export function setNull(data: unknown, field: Field): void {
   const outer = field
     .slice(0, -1)
     .reduce((part, name) => (part as Record<string, unknown>)[name], data)

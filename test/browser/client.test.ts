@@ -7,9 +7,9 @@ import { Scene } from './client-scene.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 34_400
+const MAX_BUNDLE_BYTES = 36_900
 
-test('the client weighs about 34 kB, and offline mode is loaded only where it is used', async () => {
+test('the client weighs about 37 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)
@@ -17,15 +17,15 @@ test('the client weighs about 34 kB, and offline mode is loaded only where it is
 })
 
 test('an app that imports neither actions nor presence does not download them', async () => {
-  expect(await weightOf('src/client/connect.ts')).toBeLessThan(30_400)
+  expect(await weightOf('src/client/connect.ts')).toBeLessThan(30_600)
 })
 
-test('an offline app downloads about 127 kB, and 153 kB with all optional parts', async () => {
+test('an offline app downloads about 129 kB, and 155 kB with all optional parts', async () => {
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(126_700)
-  expect(all).toBeLessThan(152_900)
+  expect(offline).toBeLessThan(128_600)
+  expect(all).toBeLessThan(154_900)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {

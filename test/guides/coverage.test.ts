@@ -94,6 +94,7 @@ test('each flag that a sentence names exists, or fails with its upgrade step', a
     '--clean',
     '--ignore-scripts',
     '--allow-git',
+    '--pretty',
   ]
   const own = allBelow(await parser()).flatMap(({ options }) => options.map(({ long }) => long))
   const known = new Set([...own, ...ofSimulator, ...ofOthers])

@@ -30,7 +30,20 @@ const arrows: Record<string, readonly string[]> = {
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['client', 'cluster', 'core'],
-  door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...PARTS],
+  // Whole nodes with their users, for the tests of an app.
+  harness: ['testing', 'assembly', 'server', 'client', 'state', 'core'],
+  door: [
+    'harness',
+    'testing',
+    'assembly',
+    'server',
+    'client',
+    'sync',
+    'state',
+    'store',
+    'core',
+    ...PARTS,
+  ],
   // The commands stand above all that they use. `startup.long.test.ts` holds that each loads only what it needs.
   cli: ['sim', 'testing', 'door', 'assembly', 'server', 'store', 'runtime', 'core', ...PARTS],
   sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...PARTS],

@@ -1,4 +1,5 @@
 import type { Route } from '../files/transport.ts'
+import type { DeviceSchemas } from './device-schemas.ts'
 import type { DeviceEncryption } from './encryption-option.ts'
 import type { Identity } from '../identity.ts'
 import type { Platform } from '../platform.ts'
@@ -23,6 +24,7 @@ export interface OfflineHost extends Requester {
   readonly migrations?: Migrations | undefined
   /** Applies `migrations`. Set once its code is loaded, before a storage opens. */
   translator?: Translator | undefined
+  readonly model?: DeviceSchemas | undefined
   /** The lists of the option `keep`. */
   readonly keep: readonly KeptTarget[]
   /** True if the client has the addresses of several nodes. */

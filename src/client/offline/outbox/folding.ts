@@ -5,8 +5,9 @@ import { parseBase } from '../../../core/write-base.ts'
 import { isYjsChunk } from '../../../core/yjs-chunk.ts'
 import type { Refusal } from '../../error.ts'
 import type { PendingWrite, RefusedWrite } from '../../writes.ts'
+import type { DeviceSchemas } from '../device-schemas.ts'
 import { refusalOf } from '../error.ts'
-import { mergePatched } from '../merge-patch.ts'
+import { applyPatch, mergePatched } from '../merge-patch.ts'
 import type { WriteResult } from '../node-requests.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import { isShared } from './guesses.ts'
@@ -67,6 +68,7 @@ export function foldsOf(
   settlement: Settlement,
   stored: { writes: readonly PendingWrite[]; refused: readonly RefusedWrite[] },
   principal?: string,
+  schemas?: DeviceSchemas,
 ): Fold[] {
   const settled = new Set(settlement.settled.map(({ stamp }) => stamp))
   const others: Unsent[] = [...stored.refused, ...stored.writes.map((write) => ({ write }))]
@@ -88,7 +90,9 @@ export function foldsOf(
     const end = run.findLastIndex(({ hasFailed, stamp }) => !hasFailed || settled.has(stamp))
     const originals = run.slice(0, end + 1)
     if (originals.length < 2 || !originals.some(({ stamp }) => settled.has(stamp))) return []
-    const data = originals.map((each) => each.data).reduce((a, b) => mergePatched(a, b, false))
+    const data = originals
+      .slice(1)
+      .reduce((folded, patch) => applyPatch(patch, folded, schemas), originals[0]!.data)
     return { creation: { ...originals[0]!, data }, originals }
   })
 }

@@ -27,13 +27,15 @@ export class EarlyAnswers {
   readonly #snapshot: Snapshot
   readonly #nowMs: () => number
   readonly #translator: OfflineHost['translator']
+  readonly #schemas: OfflineHost['model']
   /** A table with the saved coverages, and no entries. */
   #covered: EntryTable | undefined
 
-  constructor(snapshot: Snapshot, host: Pick<OfflineHost, 'platform' | 'translator'>) {
+  constructor(snapshot: Snapshot, host: Pick<OfflineHost, 'platform' | 'translator' | 'model'>) {
     this.#snapshot = snapshot
     this.#nowMs = host.platform.nowMs
     this.#translator = host.translator
+    this.#schemas = host.model
   }
 
   /** Follows the outbox. No write is settled during the load, since none is sent. */
@@ -58,7 +60,12 @@ export class EarlyAnswers {
     for (const write of acknowledged) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const version =
-          paths.includes(path) && written(table.get(path), { ...write, path }, '', this.#nowMs())
+          paths.includes(path) &&
+          written(
+            table.get(path),
+            { ...write, path },
+            { node: '', atMs: this.#nowMs(), schemas: this.#schemas },
+          )
         if (version) table.set(path, version)
       }
     }
@@ -74,7 +81,7 @@ export class EarlyAnswers {
     ]
     const findAmong = async (paths: readonly string[]) => {
       const table = this.#emptyTable()
-      const overlay = new Overlay(table, this.#translator)
+      const overlay = new Overlay(table, this.#translator, this.#schemas)
       if (!(await this.tableAt(paths, acknowledged, table))) return undefined
       overlay.change({ all: writes.filter(({ path }) => isGlob(path) || paths.includes(path)) })
       const answers = new Answers(table, overlay)

@@ -13,7 +13,7 @@ import type { Snapshot } from './snapshot.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import { entryOf } from './version.ts'
 
-interface StartHost extends Pick<OfflineHost, 'platform' | 'translator'> {
+interface StartHost extends Pick<OfflineHost, 'platform' | 'translator' | 'model'> {
   failed(error: unknown): void
 }
 
