@@ -110,7 +110,7 @@ describe('a page', () => {
   test('of keys keeps to permissions and search also where read filters leave it no index', async () => {
     const keys = (_: string, { accepts }: { accepts: (path: string) => boolean }) =>
       ['a/1', 'a/2', 'b/1'].filter(accepts)
-    const source = { state: { assertOpen: vi.fn(), keys }, inspector: { paths: vi.fn() } }
+    const source = { state: { assertOpen: vi.fn(), peekKeys: keys }, inspector: { paths: vi.fn() } }
     expect(await page('api=keys&filter=1', source)).toMatchObject({ keys: ['a/1'], total: 1 })
   })
 
