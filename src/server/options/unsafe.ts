@@ -36,7 +36,7 @@ function assertProtectionsApply(options: ResolvedOptions): void {
     throw skerryError('OPTION_INVALID', 'openRead', readOnly, why)
   }
   if (options.quota && !options.authenticates) {
-    const why = "it is per user, so it needs 'tokenFile' (--token-file) or 'jwt' (--jwks)"
+    const why = "it limits users, so it needs 'tokenFile' (--token-file) or 'jwt' (--jwks)"
     throw skerryError('OPTION_INVALID', 'quota', JSON.stringify(options.quota), why)
   }
 }
