@@ -3,6 +3,7 @@ import { SkerryError } from '../../core/errors.ts'
 import { joinFields } from '../../core/json.ts'
 import { applyAddition, isObject, isSame, Preview, valuesOf } from '../../core/merge/merge.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
+import { omitHidden } from '../rules/hidden-fields.ts'
 import type { ClientWrite } from './client-write.ts'
 import { PatchEdit } from './patch-edit.ts'
 import { applyMergePatch } from './merge.ts'
@@ -17,10 +18,11 @@ export interface Previewed {
 /**
  * Computes an entry's visible data after these writes. Returns undefined if it already has them all.
  * @param shown the data that the read filters show. Fields that they hide or change stay as shown.
+ * @param hidden the fields that permissions hide
  */
 export async function previewed(
   stored: Entry,
-  shown: string,
+  { shown, hidden }: { readonly shown: string; readonly hidden: readonly string[] },
   writes: readonly ClientWrite[],
   slice: TimeSlice,
 ): Promise<Previewed | undefined> {
@@ -31,8 +33,8 @@ export async function previewed(
     if (isLacking(preview, stored, write)) lacks.push(place)
   }
   if (lacks.length === 0) return undefined
-  const { data } = preview
-  if (data === null || shown === stored.data) return { lacks, data }
+  const data = preview.data && omitHidden(preview.data, hidden)
+  if (data === null || shown === omitHidden(stored.data!, hidden)) return { lacks, data }
   if (!isObject(shown) || !isObject(data)) return undefined
   const [values, before, after] = [valuesOf(shown), valuesOf(stored.data), valuesOf(data)]
   for (const [name, value] of values) {
