@@ -227,11 +227,15 @@ export const GUARDS = {
       'src/features/backup/continuous/{catalog,chain,content,file-queue,missing-alarm,moment,replay,restore-plan}.ts',
       'src/features/backup/continuous/{retention,run-writer,segment-log,sender}.ts',
       'src/features/backup/server/{changed-users,check-options,codec,empty-start}.ts',
-      'src/store/backup/changes.ts',
+      'src/store/backup/{awaited,changes}.ts',
+      'src/store/{gate,gate-queue}.ts',
+      'src/state/gated.ts',
+      'src/features/backup/server/gated-responses.ts',
     ],
     tests: [
       'test/features/backup/{codec,continuous,continuous-missing,continuous-rivals,continuous-safety,defaults}.test.ts',
-      'test/features/backup/sim/{continuous.seeds,endings,full-bucket}.test.ts',
+      'test/features/backup/sim/{continuous.seeds,endings,full-bucket,long-log}.test.ts',
+      'test/features/backup/{waiting,waiting-outputs}.test.ts',
     ],
   },
   encryption: {
