@@ -1,13 +1,13 @@
 import type { Plugin } from '../feature.ts'
 import { tokenOptions } from './table.ts'
 
-export type { JwtOptions } from './table.ts'
+export type { JwtOptions, Roles } from './table.ts'
 
 export const tokens: Plugin = {
   options: tokenOptions,
   adjust: (options) => ({
     ...options,
-    authenticates: Boolean(options.tokenFile ?? options.jwt),
+    authenticates: Boolean(options.tokenFile ?? options.roles ?? options.jwt),
     privatePaths: [...options.privatePaths, options.tokenFile],
   }),
   async authenticate(options, env) {

@@ -1,9 +1,14 @@
+import { isRecord } from '../../core/value.ts'
 import { isLoopback } from '../access/host.ts'
 import { withoutBrackets } from '../options/addresses.ts'
-import { file, list, object, oneOf, text, whole } from '../options/kinds.ts'
+import { file, list, object, oneOf, text, value, whole } from '../options/kinds.ts'
 import { group } from '../options/option.ts'
+import type { Permission } from './permissions.ts'
 
 const DAY_MS = 86_400_000
+
+/** The permissions of each role, by its name. */
+export type Roles = Readonly<Record<string, readonly Permission[]>>
 
 export interface JwtOptions {
   /** The public keys that verify tokens: the `https://` address of a JWKS, or a file that holds one. */
@@ -57,6 +62,13 @@ export const tokenOptions = group('Access', {
   tokenFile: {
     kind: file,
     text: '[Tokens](access.md), [users](users.md), and what each may do. Read again when it changes.',
+  },
+  roles: {
+    kind: {
+      ...value<Roles>('an object with a list of permissions for each role', isRecord),
+      schema: { type: 'object', additionalProperties: { type: 'array' } },
+    },
+    text: 'The [roles](access.md#roles-in-code) of accounts, so that an app with sign-up needs no token file.',
   },
   tokenGraceMs: {
     kind: whole('<ms>', 0, 7 * DAY_MS),

@@ -13,7 +13,7 @@ const INSTALL = `run npm install better-auth@^${OLDEST}`
  * Lets people sign up at a node and make their own teams, by Better Auth. Its routes lie below `/_skerry/auth`, and its
  * tables in the node's store. Call this once, before `node.listen()`.
  * @returns the instance of Better Auth, for calls of its `api`
- * @throws SKERRY_OPTION_INVALID, also for a node with `leader` or `peers`, or without a token file
+ * @throws SKERRY_OPTION_INVALID, also for a node with `leader` or `peers`, or without roles
  * @example
  * await addAccounts(node, {
  *   baseURL: 'https://app.example',
