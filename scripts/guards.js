@@ -181,13 +181,14 @@ export const GUARDS = {
     files: [
       'src/server/devices/recovery/*.ts',
       'src/state/{action-pause,lost-decisions}.ts',
+      'src/features/backup/continuous/succession.ts',
       'src/store/decisions.ts',
       'src/core/protocol/recovery-parser.ts',
       'src/client/offline/recovery/*.ts',
     ],
     tests: [
       'test/server/devices/recovery/{additions,advice,filters,guards,interrupted,outage,paused-actions,permissions,recovery}.test.ts',
-      'test/server/devices/recovery/{files,lost-calls,seals,witnesses}.test.ts',
+      'test/server/devices/recovery/{files,lost-calls,plain-writes,reopening,seals,witnesses}.test.ts',
       'test/features/postgres/action-pause.test.ts',
     ],
   },

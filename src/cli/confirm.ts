@@ -21,12 +21,17 @@ export async function confirm(question: string): Promise<void> {
     writeErr(`${question}\n`)
     throw skerryError('NOT_CONFIRMED', 'there is no terminal to ask on; add --yes to agree')
   }
+  if (!/^y(es)?$/i.test(await ask(`${question} [y/N]`)))
+    throw skerryError('NOT_CONFIRMED', 'the answer was not yes')
+}
+
+/** Resolves to a line from the terminal, which is empty at the end of the input. Check {@link canAsk} first. */
+export async function ask(question: string): Promise<string> {
   const { createInterface } = await import('node:readline')
-  writeErr(`${question} [y/N] `)
+  writeErr(`${question} `)
   // The terminal itself edits the line, and ends the process at Ctrl-C.
   const lines = createInterface({ input: process.stdin, terminal: false })
   const answer = await lines[Symbol.asyncIterator]().next()
   lines.close()
-  if (answer.done || !/^y(es)?$/i.test(answer.value.trim()))
-    throw skerryError('NOT_CONFIRMED', 'the answer was not yes')
+  return answer.done ? '' : answer.value.trim()
 }

@@ -28,6 +28,8 @@ export interface CopyChange {
         readonly device: string | null
         /** The value that a write filter would make of the copy, if that differs. */
         readonly filtered?: string | null
+        /** The copy with the additions that it may lack, which `--overwrite` writes. */
+        readonly sum?: string | null
       }
     | undefined
 }
@@ -61,9 +63,11 @@ export interface DeviceRecoveryReport {
   /** The copies that devices have erased. Only a dry run leaves these to be listed again. */
   readonly erased: { readonly user: string; readonly count: number }[]
   readonly unseen?: UnseenDevices | undefined
-  /** Set if the node has actions. Recovered entries bypass them. */
+  /** Set if the node has actions, and the copies may have their work. Recovered entries bypass them. */
   readonly hasActions?: true
   /** Set while its actions and transactions wait for `skerry recover --resume`. */
   readonly awaitsResume?: true
   readonly missing?: MissingDecisions | undefined
+  /** Set while lost decisions have yet to return, also in a dry run. */
+  readonly lacksDecisions?: true
 }

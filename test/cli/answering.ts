@@ -11,6 +11,7 @@ export async function runAnswering(
   answer: string,
   args: readonly string[],
   meanwhile?: () => Promise<unknown>,
+  env: Record<string, string> = {},
 ): Promise<Ending> {
   async function* typed() {
     await meanwhile?.()
@@ -22,5 +23,5 @@ export async function runAnswering(
     process.stderr.isTTY = true
     return stdin as never
   })
-  return run(args).finally(() => spy.mockRestore())
+  return run(args, env).finally(() => spy.mockRestore())
 }

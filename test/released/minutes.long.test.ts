@@ -8,7 +8,7 @@ import { scratchDir } from '../cli/command.ts'
 import { all } from '../events/trio.ts'
 import { trySignIn } from '../features/users/fleet.ts'
 import expected from './c1dcbf44/expected.json' with { type: 'json' }
-import { passwordOf, restore, startIn, tokenOf, unpack } from './c1dcbf44/setup.ts'
+import { ask, passwordOf, restore, startIn, tokenOf, unpack } from './c1dcbf44/setup.ts'
 import { dataAt, dataIn, fileIn } from './stored.ts'
 
 // Opens what 0.9.0 was the first to store: continuous backups. Each has two runs, and the second has no base.
@@ -96,6 +96,20 @@ describe.each(['plain', 'encrypted'] as const)('the %s backup', (kind) => {
     const node = await expectRestored(join(await unpack('minutes'), kind), 'latest')
     const versions = dataIn(await readText(node, '_skerry/history/notes/june'))
     expect(versions).toMatchObject([{ text: 'agreed' }, { text: 'draft' }])
+  })
+
+  test('leaves its restored node paused, since 0.9.0 has not waited for it', async () => {
+    const folder = join(await unpack('minutes'), kind)
+    const to = join(folder, 'backup')
+    writeFileSync(join(folder, 'backup.key'), IDENTITY)
+    const data = await restore(to, '--resume', '--identity', join(folder, 'backup.key'))
+    const backup = { to, ...(kind === 'encrypted' && { encryptTo: [RECIPIENT] }) }
+    const node = await startIn(folder, { ...OPTIONS, data, backup })
+    await expect.poll(() => node.status().backupState?.behindMs).toBe(0)
+    const decide = () => node.state.transaction(() => [{ op: 'set', path: 'odd/2', data: 1 }])
+    await expect(decide()).rejects.toMatchObject({ code: 'SKERRY_ACTIONS_PAUSED' })
+    expect(await ask(node, 'recover', '--resume')).toMatchObject({ code: 0 })
+    await decide()
   })
 
   test('takes the new writes of its node, and keeps its earlier times', async () => {

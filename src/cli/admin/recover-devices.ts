@@ -14,7 +14,7 @@ import { shellWord } from '../shell-word.ts'
 const POLL_MS = 1000
 
 const MAY_RETURN =
-  "The devices that made them may still bring them. Those by REST, by a scheduled task, by the app's server or by an older app can't return whole: check your rules by hand, and resume with --force."
+  "The devices that made them may still bring them. Those by REST, by a scheduled task, by the app's server or by an older app can't return whole: enter what they wrote by hand, and then resume without them."
 
 export interface DeviceFlags {
   readonly dryRun?: true
@@ -93,6 +93,8 @@ function textOf(
   heading: string,
 ): string {
   const { counts, changes, absent, erased, unseen, missing } = report
+  // The copies of a missing call are only a part of its work, and would put its tasks in doubt.
+  const mayTrust = !report.lacksDecisions
   const refiltered = changes.filter(
     ({ outcome, values }) => outcome === 'conflict' && values?.filtered,
   )
@@ -123,6 +125,7 @@ function textOf(
       ? `${heading}: ${parts.join(', ')}.`
       : 'No connected device has a copy that this node lacks.',
     refiltered.length > 0 &&
+      mayTrust &&
       `A write filter would change some copies. If you trust their device, write them unchanged with --overwrite --trust ${refiltered[0]!.user ? 'USER' : '""'}.`,
     dismiss &&
       counts.conflict + counts.skipped > 0 &&
@@ -134,7 +137,9 @@ function textOf(
         : 'The devices keep the copies in conflict. See which of them --overwrite --dry-run would take, or discard them with --dismiss.'),
     !dismiss &&
       counts.skipped > 0 &&
-      'The devices keep the skipped copies. Remove the cause and try again. A copy that its user may only read returns from the device of its author; if that is lost, --trust USER takes it. --dismiss discards them.',
+      `The devices keep the skipped copies. Remove the cause and try again. A copy that its user may only read returns from the device of its author${mayTrust ? '; if that is lost, --trust USER takes it' : ''}. --dismiss discards them.`,
+    changes.some(({ outcome, values }) => outcome === 'conflict' && values?.sum) &&
+      'Where a sum is printed, --overwrite writes it. It is right unless the copy already has those additions.',
     ...(report.hasActions && !dismiss && !drop ? adviceOnActions(report, trust) : []),
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
@@ -158,7 +163,7 @@ function textOf(
 
 /** Users may not write the effects of actions, and a permission for those would let them bypass the rules. */
 function adviceOnActions(
-  { counts, changes }: DeviceRecoveryReport,
+  { counts, changes, lacksDecisions }: DeviceRecoveryReport,
   trust: readonly string[],
 ): (string | false)[] {
   const skipped = changes.filter(({ outcome }) => outcome === 'skipped')
@@ -167,6 +172,7 @@ function adviceOnActions(
   const areTrusted = users.every((user) => trust.includes(user))
   return [
     !areTrusted &&
+      !lacksDecisions &&
       `Without the seal of their call, entries that an action has written return only by --trust; don't grant users a permission for them. If the skipped entries are plausible, add: ${flags}`,
     areTrusted &&
       users.length > 0 &&

@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander'
+import { reasonIn } from '../../core/error-reasons.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { RECOVERY_OUTCOMES, type RecoveryReport } from '../../core/fleet/recovery.ts'
 import { counted, countOf, listed } from '../../core/fleet/format.ts'
-import { YES_FLAG } from '../confirm.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
-import { writeErr, writeOut } from '../output.ts'
+import { escapeLine, writeErr, writeOut } from '../output.ts'
 import { type DeviceFlags, recoverFromDevices } from './recover-devices.ts'
 
 const ROUTE = '/_skerry/recover'
@@ -73,7 +74,7 @@ export function addRecover(program: Command): void {
     )
     .option(
       '--force',
-      'with --resume: do not wait for lost calls, or for devices or peers that may have lost entries',
+      'with --resume: agree to go on without the lost calls, devices and peers that it lists',
     )
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
@@ -119,12 +120,20 @@ async function recover(flags: RecoverFlags): Promise<void> {
 }
 
 async function resumeActions(flags: RecoverFlags): Promise<void> {
-  const text = await post(flags, { resume: true, force: flags.force })
+  const text = await post(flags, { resume: true, force: flags.force }).catch(
+    async (error: unknown) => {
+      const isMissing = error instanceof SkerryError && reasonIn(error) === 'work-missing'
+      if (!isMissing || !canAsk({})) throw error
+      writeErr(`${escapeLine(error.message)}.\n`)
+      await confirm('Resume without them? That is final.')
+      return post(flags, { resume: true, force: true })
+    },
+  )
   const { wasPaused, dueTasks } = JSON.parse(text) as { wasPaused: boolean; dueTasks?: number }
   const tasks = dueTasks ? ` ${counted(dueTasks, 'scheduled task')} will run now.` : ''
   const said = wasPaused
     ? `Actions and transactions run again. Connected devices send their waiting calls within two minutes.${tasks}`
-    : 'Actions and transactions are not paused, so nothing has changed.'
+    : 'Actions and transactions are not paused, and the node reports no more lost calls.'
   writeOut(`${flags.json ? text : said}\n`, flags.json)
 }
 

@@ -66,6 +66,12 @@ export class DeviceList {
     })
   }
 
+  /** Ends the wait for all devices, after a restore that has lost nothing. Call {@link read} first. */
+  markAllSeen(): void {
+    this.#records.markAllSeen()
+    this.#schedule()
+  }
+
   closed(socket: object): void {
     const device = this.#sockets.get(socket)?.device
     this.#sockets.delete(socket)

@@ -270,7 +270,7 @@ class Office {
     const pause = node.state!.parts.pause!
     pause.refresh()
     this.#isPaused = false
-    await this.#resultOf(pause.resume(true))
+    await this.#resultOf(pause.resume())
   }
 
   async #heal(): Promise<void> {

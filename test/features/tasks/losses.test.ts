@@ -237,8 +237,6 @@ test.for<[string, AnyTask['run'], boolean]>([
     const listSeats = async () => (await node.state.list('seats/*')).map(({ data }) => data)
     const seats = await listSeats()
     await ada.visit(node)
-    // The device's proof of the loss pauses the node once more.
-    expect(await node.ask('recover', '--resume', '--force')).toMatchObject(said(0, /run again/))
     const { stdout } = await node.recover('--trust', 'ada')
     expect(await listSeats()).toEqual(seats)
     expect(stdout.includes('a scheduled task has run again')).toBe(isConflict)

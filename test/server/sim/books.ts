@@ -124,10 +124,9 @@ export class Books {
   /** @param owed the result of {@link Books.listOwed} from before the operator asked */
   noteResume(isForced: boolean, owed: readonly Sale[]): void {
     this.lineage = { ...this.lineage, believes: false }
-    if (isForced) {
-      for (const lost of [...this.#lost, ...this.#owed.keys()]) this.#givenUp.add(lost)
-      this.isTainted = true
-    }
+    // Every resume is final.
+    for (const lost of [...this.#lost, ...this.#owed.keys()]) this.#givenUp.add(lost)
+    this.isTainted ||= isForced
     const missing = owed.find((sale) => !isForced && !this.#has(sale))
     if (missing) this.#world.fail('report', `the node resumes without ${missing.ticket}`)
     if (!isForced) this.checkRules()

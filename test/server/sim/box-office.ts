@@ -19,6 +19,8 @@ export class BoxOffice extends Shop {
   onChecked: (user: string) => void = () => undefined
   /** Alters each socket, so that a test can inject a defect. */
   alter = (recovery: SocketRecovery) => recovery
+  /** A defect: true to run a device's calls without first taking its copies. */
+  skipsCopies = false
   #opened: { readonly state: State; readonly devices: Devices } | undefined
 
   /** Undefined until the node's present process listens. */
@@ -31,7 +33,7 @@ export class BoxOffice extends Shop {
     const { store } = this.node
     const state = this.node.state!
     const warn = (fields: object, message: string) =>
-      world.note(`${message}: ${String((fields as { err?: unknown }).err)}`)
+      world.note(`${message}: ${'err' in fields ? String(fields.err) : JSON.stringify(fields)}`)
     const devices = new Devices({
       state,
       store,
@@ -41,6 +43,7 @@ export class BoxOffice extends Shop {
       files: () => undefined,
     })
     await devices.recovery.refresh()
+    devices.recovery.reopening.start()
     this.#opened = { state, devices }
   }
 
@@ -81,8 +84,9 @@ export class BoxOffice extends Shop {
           return answer
         })
       },
-      async deliver(items, run) {
-        const { protect, onDelivered } = session.deliveryHooks
+      deliver: async (items, run) => {
+        const { protect, beforeDelivery, onDelivered } = session.deliveryHooks
+        if (!this.skipsCopies) await beforeDelivery?.(items.flat())
         protect?.(items.flat())
         const results = await run()
         await onDelivered?.(items, results)

@@ -4,12 +4,13 @@ import { WebSocket } from 'ws'
 import { runAction } from '../../../../src/client.ts'
 import { skerryError } from '../../../../src/core/errors.ts'
 import type { Filter } from '../../../../src/index.ts'
+import { runAnswering } from '../../../cli/answering.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
 import { CLERK, KEPT, type openBilling, sell, sellOn, sellUnanswered, visit } from './billing.ts'
 import { opened } from './lost-calls.ts'
-import { EVERY_VERB, LoneNode, said } from './scene.ts'
+import { EVERY_VERB, later, LoneNode, said } from './scene.ts'
 import { PAUSED, refused, resume } from './seats.ts'
 
 const sellByRest = (node: LoneNode, seat: string) =>
@@ -65,21 +66,61 @@ test('a lost call without a seal is counted, and only --force resumes, for good'
   expect(await resume(node, '--force')).toMatchObject({ code: 0 })
   await bob.visit(node)
   await sellByRest(node, 'c')
+  expect(await node.status()).toContain('further loss')
+  await resume(node)
+  expect(await node.status()).not.toContain('further loss')
 })
 
-test('a late device with further lost calls pauses a node that was resumed without --force', async () => {
+test('a late device with further lost calls is reported, and pauses nothing', async () => {
   const { node, ada, bob } = await opened()
   const rollBack = await node.snapshot()
   await sellOn(ada, node, 'a')
   await sellOn(bob, node, 'b')
   await rollBack()
-  for (const device of [ada, bob]) {
-    await device.visit(node)
-    await expect(sellByRest(node, 'b')).rejects.toMatchObject(PAUSED)
-    expect(await node.recover()).toMatchObject({ code: 0 })
-    expect(await resume(node)).toMatchObject(said(0, /run again/))
-  }
+  await ada.visit(node)
+  await expect(sellByRest(node, 'b')).rejects.toMatchObject(PAUSED)
+  expect(await node.recover()).toMatchObject({ code: 0 })
+  expect(await resume(node)).toMatchObject(said(0, /run again/))
+  await bob.visit(node)
+  await expect(sellByRest(node, 'a')).rejects.toThrow('is taken')
+  expect(await node.status()).toContain('further loss since it was resumed. At least 1 lost call')
+  expect(await node.recover()).toMatchObject({ code: 0 })
   expect(await node.dataAt('totals/all')).toEqual({ sold: 2 })
+  expect(await node.status()).toContain('All is well')
+})
+
+test('a loss after a resume pauses the node again', async () => {
+  const { node, ada, bob } = await afterLoss('backup')
+  await resume(node, '--force')
+  await later()
+  const rollBack = await node.snapshot()
+  await sellOn(bob, node, 'b')
+  await rollBack()
+  await ada.visit(node)
+  await expect(node.state.transaction(() => [])).resolves.toEqual([])
+  await bob.visit(node)
+  await expect(sellByRest(node, 'c')).rejects.toMatchObject(PAUSED)
+})
+
+test('on a terminal, a resume lists what is missing and asks; nothing advises --trust meanwhile', async () => {
+  const { node, ada } = await opened()
+  const rollBack = await node.snapshot()
+  await sellByRest(node, 'a')
+  await (await ada.visit(node)).close()
+  await rollBack()
+  await ada.visit(node)
+  for (const flags of [['--dry-run'], []]) {
+    const { stdout } = await node.recover(...flags)
+    expect(stdout).toMatch(/skipped\tseats\/a/)
+    expect(stdout).not.toContain('--trust')
+  }
+  const answer = (line: string) =>
+    runAnswering(line, ['recover', '--resume', '--url', node.url], undefined, {
+      SKERRY_TOKEN: tokenOf('boss'),
+    })
+  expect(await answer('n')).toMatchObject(refused(/At least 1 lost call[^]*\[y\/N]/))
+  await expect(sellByRest(node, 'b')).rejects.toMatchObject(PAUSED)
+  expect(await answer('y')).toMatchObject(said(0, /run again/))
 })
 
 test('the finding counts the calls that ran before the proof of the loss', async () => {

@@ -13,8 +13,9 @@ import { emptied, keep, later, LoneNode, said, SocketWithoutEdits } from './scen
 test('the commands of the manual recover an entry', async () => {
   const { node, device } = await emptied()
   const client = await device.visit(node)
-  const [section] = read('docs/operate/backup.md').split('### Recover the work of actions')
-  for (const command of section!.match(/(?<=^skerry )recover --devices.*$/gm)!)
+  for (const command of read('docs/operate/backup.md').match(
+    /(?<=^skerry )recover --devices.*$/gm,
+  )!)
     expect(await node.ask(...command.split(' '))).toMatchObject(said(0, /1 added/))
   expect((await client.get('notes/1'))?.data).toBe('a day of work')
 })

@@ -2,6 +2,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { WebSocket } from 'ws'
+import type { Env } from '../../../../src/core/env.ts'
 import { separated } from '../../../../src/core/protocol/joined.ts'
 import type { Filter, Server, ServerOptions } from '../../../../src/index.ts'
 import { restoreBackup } from '../../../../src/assembly/restore.ts'
@@ -16,6 +17,8 @@ import { runningNode } from '../../running.ts'
 export class LoneNode {
   server!: Server
   data = scratchDir()
+  /** Default: the machine's clocks. */
+  env: Env | undefined
   #options: ServerOptions = {}
 
   static async open(options: ServerOptions = {}): Promise<LoneNode> {
@@ -36,7 +39,7 @@ export class LoneNode {
     await (this.server as Server | undefined)?.close()
     this.data = data
     this.#options = options
-    this.server = await runningNode({ memory: false, data, ...options })
+    this.server = await runningNode({ memory: false, data, ...options }, this.env)
   }
 
   startEmpty(options?: ServerOptions): Promise<void> {
