@@ -71,10 +71,13 @@ if (!existsSync(tokenFile)) {
   writeFileSync(tokenFile, JSON.stringify({ roles: { clerk }, people }), { mode: 0o600 })
 }
 
+const { BACKUP_TO: to, BACKUP_ENCRYPT_TO: encryptTo } = process.env
+
 const node = await createServer({
   app,
   tokenFile,
   data: 'rental/data',
+  backup: to ? { to, encryptTo } : undefined,
   port: Number(process.env.PORT ?? 8800),
   index: { 'companies/*/bookings/*': ['item', 'customer'], 'companies/*/invoices/*': ['number'] },
   actions,
