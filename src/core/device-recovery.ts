@@ -7,6 +7,7 @@ export const COPY_OUTCOMES = [
   'added',
   'changed',
   'deleted',
+  'incomplete',
   'dropped',
   'conflict',
   'skipped',

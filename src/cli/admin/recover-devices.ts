@@ -84,7 +84,8 @@ export async function recoverFromDevices(
 }
 
 function totalOf({ counts }: DeviceRecoveryReport): number {
-  return COPY_OUTCOMES.reduce((sum, outcome) => sum + counts[outcome], 0)
+  // A node of 0.9.0 does not count `incomplete`.
+  return Object.values(counts).reduce((sum, count) => sum + count, 0)
 }
 
 function textOf(
@@ -141,6 +142,8 @@ function textOf(
     changes.some(({ outcome, values }) => outcome === 'conflict' && values?.sum) &&
       'Where a sum is printed, --overwrite writes it. It is right unless the copy already has those additions.',
     ...(report.hasActions && !dismiss && !drop ? adviceOnActions(report, trust) : []),
+    counts.incomplete > 0 &&
+      'Incomplete entries came from users who may not see some fields. Those have the values that the node had, if any. Check them, or recover a device that sees all fields.',
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&

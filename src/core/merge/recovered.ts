@@ -13,7 +13,7 @@ export const START_ID_DIGITS = 6
  *
  * - `exact`: as it is.
  * - `redated`: dated at its recovery. Its `created` is then the timestamp of the copy.
- * - `refiltered`: as raw input of a write filter, so the result may differ from the lost version.
+ * - `refiltered`: as raw input of a write filter, or without its hidden fields, so the result may differ from the lost version.
  */
 export const RECOVERED_FORMS = ['exact', 'redated', 'refiltered'] as const
 
