@@ -39,11 +39,13 @@ export const GUARDS = {
       'src/features/accounts/server/{departed-guests,mailboxes,rate-limit,shares,token-buckets}.ts',
       'src/features/files/server/quota.ts',
       'src/server/sockets/memory.ts',
+      'src/state/folders/*.ts',
     ],
     tests: [
       'test/features/accounts/{access,departed-guests,mailboxes,shares}.test.ts',
-      'test/rules/quotas.test.ts',
+      'test/rules/{full-folders,quotas}.test.ts',
       'test/server/socket-memory.test.ts',
+      'test/state/folder-limits.test.ts',
     ],
   },
   'safe-defaults': {

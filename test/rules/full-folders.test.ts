@@ -85,7 +85,7 @@ test('each way to write is refused if it adds to a full folder, and passes if it
   }
 })
 
-test('a full firm holds up nobody else, and has room after a delete', async () => {
+test('a full firm holds up nobody else, and the status names it until it has room', async () => {
   const { node, olga } = await firm({ entries: 2 })
   await expect(olga.set('firms/x/assets/deep/1', 1)).rejects.toMatchObject({
     code: FULL,
@@ -96,6 +96,13 @@ test('a full firm holds up nobody else, and has room after a delete', async () =
   await olga.set('firms/xy/sites/a', 1)
   await connected(node.url, { token: tokenOf('operator') }).set('firms/x/sites/c', 1)
   await node.state.set('firms/x/sites/d', 1)
+  expect(node.status().fleet[0]!.findings).toMatchObject([
+    {
+      kind: 'folder-full',
+      says: expect.stringContaining(': firms/x (entries).') as string,
+      paths: ['firms/x'],
+    },
+  ])
   await olga.delete('firms/x/sites/*')
   expect(node.status().fleet[0]!.findings).toEqual([])
   await olga.set('firms/x/sites/e', 1)
@@ -132,6 +139,7 @@ test('an action adds nothing to a full folder, not even its call, unless it make
   const create = [{ op: 'set', path: 'firms/x/sites/c', data: 1 }]
   expect(await codeOf(runAction(olga, 'calls/apply/*', apply, create))).toBe(FULL)
   expect(await codeOf(runAction(olga, 'firms/x/apply/*', apply, []))).toBe(FULL)
+  expect(node.status().fleet[0]!.findings).toMatchObject([{ kind: 'folder-full' }])
   await runAction(olga, 'firms/x/apply/*', apply, [{ op: 'delete', path: 'firms/x/sites/a' }])
   await runAction(olga, 'firms/x/apply/*', apply, [{ op: 'set', path: 'firms/x/sites/b', data: 1 }])
   expect(await node.state.list('firms/x/apply/*')).toHaveLength(2)

@@ -10,6 +10,7 @@ import {
   spanOf,
 } from '../../core/fleet/format.ts'
 import type { FailingAction } from '../../state/actions/failures.ts'
+import type { FullFolder } from '../../state/folders/limits.ts'
 import type { WatchMemory } from '../../state/live/budget.ts'
 import type { KeptFailure } from '../../state/live/kept-failures.ts'
 import type { QuotaUse } from '../../state/quota.ts'
@@ -19,6 +20,8 @@ import type { NodeStatus } from './health.ts'
 /** Free disk space is reported as low if it is below both this fraction of the disk and {@link LOW_BYTES}. */
 const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
+
+const MAX_NAMED_FOLDERS = 9
 
 /** A commit that takes this long is reported. */
 const HANGING_MS = 30_000
@@ -182,6 +185,16 @@ export function diagnoseQuota(node: string, limited: readonly QuotaUse[]): Diagn
   return { findings: [{ kind: 'quota', urgency: 'later', node, says, advice }] }
 }
 
+export function diagnoseFolders(node: string, full: readonly FullFolder[] = []): Diagnosis {
+  if (full.length === 0) return { findings: [] }
+  const names = full.map(({ path, reached }) => `${path} (${reached.join(', ')})`)
+  const says = `refuses writes that add to full folders: ${listed(names, MAX_NAMED_FOLDERS)}.`
+  const advice =
+    'Devices keep such writes. Have the users delete something there, or raise the option quota.stored.'
+  const paths = full.slice(0, MAX_NAMED_FOLDERS + 1).map(({ path }) => path)
+  return { findings: [{ kind: 'folder-full', urgency: 'later', node, says, advice, paths }] }
+}
+
 function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {
   if (ready || disk !== 'ok') return undefined
   return {
@@ -270,6 +283,8 @@ function remedyFor({ why, code }: ServerFacts['refusedWrites']['named'][number])
     return 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
   if (code === 'SKERRY_FIELD_RETIRED')
     return 'Have the user update the app, repeat the edit, and discard the write.'
+  if (code === 'SKERRY_FOLDER_FULL')
+    return 'Have the users delete something there, or raise the option quota.stored. Those that were queued offline are then sent again automatically. The user must retry or discard the others.'
   if (code === 'SKERRY_ACTION_FAILED')
     return 'Calls that were queued offline run by themselves once the action works, so users should neither repeat nor discard them. A call that failed at once waits for its user to retry it.'
   return 'If a permission, filter or schema refuses them, fix it, and those that were queued offline are sent again automatically. The user must retry or discard the others.'
