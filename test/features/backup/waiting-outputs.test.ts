@@ -148,14 +148,14 @@ test('a webhook waits for the decision that it reports', async () => {
 test('a consumer with a URL waits for an earlier decision', async () => {
   const { arrival, url, secretFile } = await createReceiver()
   const consumers = { books: { url, secretFile } }
-  const { bucket, server, post, decide, expectHeld } = await startWaiting({ ...BILLING, consumers })
+  const tasks = { 'a/*': { effect() {} } }
+  const { bucket, server, expectHeld } = await startWaiting({ tasks, consumers })
   await server.joined()
   bucket.hold()
-  await decide()
-  const putting = post('_skerry/events', ORDER)
-  await expect.poll(() => server.status().events!.puts.acknowledged).toBe(1)
+  // Nobody waits for this write, so only the consumer can ask for a segment.
+  await server.store.write([{ path: 'a/1', decide: () => '{"dueAt":null}' }])
+  await server.events.put(generateKey(), ORDER)
   await expectHeld(arrival)
-  expect((await putting).status).toBe(201)
 })
 
 const IN_PROCESS: Record<string, (server: Server) => Promise<unknown>> = {
