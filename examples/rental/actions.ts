@@ -1,18 +1,11 @@
 // The rules of the business. A device runs them to show their result at once, and the node decides.
-import { type ActionCall, type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
-import { Call, CustomerChange, ItemChange, type Paths, Request } from './schema.ts'
+import { type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
+import { Call, CustomerChange, DAY_MS, ItemChange, model, type Paths, Request } from './schema.ts'
 
-const DAY_MS = 86_400_000
-
-const action = defineAction<Paths>()
-
-/** Takes the company from the path of a call, which is what the caller's permission covers. */
-const companyOf = ({ parent }: ActionCall) => parent.split('/')[1]!
-
-export const book = action({
+export const book = defineAction(model, 'companies/{company}/calls/book/*', {
   schema: Request,
   async run(read, { id, customer, item, from, to }, call) {
-    const at = `companies/${companyOf(call)}` as const
+    const at = `companies/${call.params.company}` as const
     if (await read.get(`${at}/bookings/${id}`)) call.refuse('this id is taken')
     if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('there is no such customer')
     const { data } = (await read.get(`${at}/items/${item}`)) ?? call.refuse('there is no such item')
@@ -30,10 +23,10 @@ export const book = action({
   },
 })
 
-export const cancel = action({
+export const cancel = defineAction(model, 'companies/{company}/calls/cancel/*', {
   schema: Call,
   async run(read, { id }, call) {
-    const at = `companies/${companyOf(call)}` as const
+    const at = `companies/${call.params.company}` as const
     const booking = await read.get(`${at}/bookings/${id}`)
     if (booking?.data.isInvoiced) call.refuse('the booking has an invoice')
     if (!booking) return []
@@ -44,38 +37,38 @@ export const cancel = action({
   },
 })
 
-export const invoice = action({
+export const invoice = defineAction(model, 'companies/{company}/calls/invoice/*', {
   schema: Call,
   run: async (read, { id }, call) =>
-    (await invoiceWrites(read, companyOf(call), id)) ??
+    (await invoiceWrites(read, call.params.company, id)) ??
     call.refuse('the booking was cancelled, or has an invoice'),
 })
 
-export const removeCustomer = action({
+export const removeCustomer = defineAction(model, 'companies/{company}/calls/remove-customer/*', {
   schema: Call,
   async run(read, { id }, call) {
-    const at = `companies/${companyOf(call)}` as const
+    const at = `companies/${call.params.company}` as const
     const { count } = await read.count(`${at}/bookings/*`, { where: { customer: id } })
     if (count > 0) call.refuse('the customer has bookings')
     return [{ op: 'delete', path: `${at}/customers/${id}` }]
   },
 })
 
-export const changeCustomer = action({
+export const changeCustomer = defineAction(model, 'companies/{company}/calls/change-customer/*', {
   schema: CustomerChange,
   async run(read, { id, name, before }, call) {
     const { path, data } =
-      (await read.get(`companies/${companyOf(call)}/customers/${id}`)) ??
+      (await read.get(`companies/${call.params.company}/customers/${id}`)) ??
       call.refuse('there is no such customer')
     if (data.name !== before.name) call.refuse('a colleague has changed the customer')
     return [{ op: 'patch', path, data: { name } }]
   },
 })
 
-export const removeItem = action({
+export const removeItem = defineAction(model, 'companies/{company}/calls/remove-item/*', {
   schema: Call,
   async run(read, { id }, call) {
-    const at = `companies/${companyOf(call)}` as const
+    const at = `companies/${call.params.company}` as const
     const { count } = await read.count(`${at}/bookings/*`, { where: { item: id } })
     if (count > 0) call.refuse('the item has bookings')
     return [{ op: 'delete', path: `${at}/items/${id}` }]
@@ -83,11 +76,11 @@ export const removeItem = action({
 })
 
 /** Bookings keep the price at which they were made. */
-export const changeItem = action({
+export const changeItem = defineAction(model, 'companies/{company}/calls/change-item/*', {
   schema: ItemChange,
   async run(read, { id, name, centsPerDay, before }, call) {
     const { path, data } =
-      (await read.get(`companies/${companyOf(call)}/items/${id}`)) ??
+      (await read.get(`companies/${call.params.company}/items/${id}`)) ??
       call.refuse('there is no such item')
     if (data.name !== before.name || data.centsPerDay !== before.centsPerDay)
       call.refuse('a colleague has changed the item')

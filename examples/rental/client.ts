@@ -1,17 +1,11 @@
 import { BasicIndex, createCollection } from '@tanstack/react-db'
 import { connect, type Watch } from 'skerry/client'
 import { collectionOptions, joinState } from 'skerry/tanstack'
-import type { Paths } from './schema.ts'
+import { model } from './schema.ts'
 
-export const client = connect<Paths>(location.origin, {
+export const client = connect(location.origin, {
+  model,
   offline: 'rental',
-  // The node sends only the entries of the user's company.
-  keep: [
-    { glob: 'companies/*/customers/*', readable: true },
-    { glob: 'companies/*/items/*', readable: true },
-    { glob: 'companies/*/bookings/*', readable: true },
-    { glob: 'companies/*/invoices/*', readable: true },
-  ],
   token: () => localStorage.getItem('token') ?? '',
   onToken: ({ token }) => localStorage.setItem('token', token),
 })

@@ -1,7 +1,6 @@
 import { eq, isUndefined, sum, useLiveQuery } from '@tanstack/react-db'
 import { useState, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
-import { type Action, runAction } from 'skerry/client'
 import { useCount, useSync } from 'skerry/react'
 import {
   book,
@@ -14,14 +13,14 @@ import {
 } from './actions.ts'
 import { client, collectionsOf, signOut } from './client.ts'
 import { Edit, Form } from './form.tsx'
-import { Customer, Item, type Paths } from './schema.ts'
 
 const NAME = { name: 'name', label: 'Name' } as const
 const PRICE = { name: 'centsPerDay', label: 'Cents a day', type: 'number' } as const
 
-/** Throws what the node would refuse. Offline, the clerk would otherwise hear of that hours later. */
-const parseItem = ({ name, centsPerDay }: { name: string; centsPerDay: string }) =>
-  Item.parse({ name, centsPerDay: Number(centsPerDay) })
+const readItem = ({ name, centsPerDay }: { name: string; centsPerDay: string }) => ({
+  name,
+  centsPerDay: Number(centsPerDay),
+})
 
 const money = (cents: number) => (cents / 100).toFixed(2)
 
@@ -85,8 +84,6 @@ function App() {
 
 function Company({ company }: { company: string }) {
   const at = `companies/${company}` as const
-  const call = <Args,>(name: string, action: Action<Args, Paths>, args: Args) =>
-    runAction(client, `${at}/calls/${name}/*`, action, args)
   const [all] = useState(() => collectionsOf(company))
   const { complete, failure } = useSyncExternalStore(all.lists.subscribe, all.lists.snapshot)
   const { value: invoiced } = useCount(client, `${at}/invoices/*`, { sum: 'cents' })
@@ -147,7 +144,7 @@ function Company({ company }: { company: string }) {
           const item = items.find(({ id }) => id === values.item)
           const customer = customers.find(({ id }) => id === values.customer)
           const label = `Book ${labelOf(values, item, customer)}`
-          return call('book', book, { ...values, id: crypto.randomUUID(), label })
+          return client.call(book, { company }, { ...values, id: crypto.randomUUID(), label })
         }}
       />
       <ul aria-label="Bookings">
@@ -163,14 +160,14 @@ function Company({ company }: { company: string }) {
                 <Form
                   button="Invoice"
                   question={`Invoice ${label}?`}
-                  send={() => call('invoice', invoice, { id, label: `Invoice ${label}` })}
+                  send={() => client.call(invoice, { company }, { id, label: `Invoice ${label}` })}
                 />
               )}
               {!bill && (
                 <Form
                   button="Cancel"
                   question={`Cancel the booking of ${label}?`}
-                  send={() => call('cancel', cancel, { id, label: `Cancel ${label}` })}
+                  send={() => client.call(cancel, { company }, { id, label: `Cancel ${label}` })}
                 />
               )}
             </li>
@@ -189,13 +186,13 @@ function Company({ company }: { company: string }) {
               data={{ name }}
               send={(values, before) => {
                 const label = `Rename ${before.name} to ${values.name}`
-                return call('change-customer', changeCustomer, { ...values, id, before, label })
+                return client.call(changeCustomer, { company }, { ...values, id, before, label })
               }}
             />
             <Form
               button="Remove"
               question={`Remove ${name}?`}
-              send={() => call('remove-customer', removeCustomer, { id, label: `Remove ${name}` })}
+              send={() => client.call(removeCustomer, { company }, { id, label: `Remove ${name}` })}
             />
           </li>
         ))}
@@ -203,7 +200,7 @@ function Company({ company }: { company: string }) {
       <Form
         button="Add customer"
         fields={[NAME]}
-        send={async (values) => client.push(`${at}/customers/*`, Customer.parse(values))}
+        send={(values) => client.push(`${at}/customers/*`, values)}
       />
       <h2>Items</h2>
       <ul aria-label="Items">
@@ -215,16 +212,16 @@ function Company({ company }: { company: string }) {
             <Edit
               fields={[NAME, PRICE]}
               data={{ name, centsPerDay }}
-              send={async (values, before) => {
-                const item = parseItem(values)
+              send={(values, before) => {
+                const item = readItem(values)
                 const label = `Change ${before.name} to ${item.name}, ${money(item.centsPerDay)} a day`
-                return call('change-item', changeItem, { ...item, id, before, label })
+                return client.call(changeItem, { company }, { ...item, id, before, label })
               }}
             />
             <Form
               button="Remove"
               question={`Remove ${name}?`}
-              send={() => call('remove-item', removeItem, { id, label: `Remove ${name}` })}
+              send={() => client.call(removeItem, { company }, { id, label: `Remove ${name}` })}
             />
           </li>
         ))}
@@ -232,7 +229,7 @@ function Company({ company }: { company: string }) {
       <Form
         button="Add item"
         fields={[NAME, PRICE]}
-        send={async (values) => client.push(`${at}/items/*`, parseItem(values))}
+        send={(values) => client.push(`${at}/items/*`, readItem(values))}
       />
     </section>
   )

@@ -1,5 +1,8 @@
 // The shape of the data. The page and the node share it.
+import { defineModel, type ModelPaths } from 'skerry/client'
 import { z } from 'zod'
+
+export const DAY_MS = 86_400_000
 
 /** An id becomes part of a path, so it must not contain a slash. */
 const Id = z.string().regex(/^[\w-]{1,40}$/, 'choose one')
@@ -8,8 +11,8 @@ const Name = z.string().regex(/\S/, 'enter a name').max(100)
 /** A date field takes "27" for the year 0027. */
 const Day = z.iso.date('choose a day').regex(/^20/, 'enter a year from 2000 to 2099')
 
-export const Customer = z.object({ name: Name })
-export const Item = z.object({
+const Customer = z.object({ name: Name })
+const Item = z.object({
   name: Name,
   centsPerDay: z.int('enter whole cents').positive('enter a price'),
 })
@@ -29,14 +32,21 @@ type Booking = Omit<z.infer<typeof Request>, 'id' | 'label'> & {
   isInvoiced: boolean
 }
 
-export type Paths = {
-  'companies/*/customers/*': z.infer<typeof Customer>
-  'companies/*/items/*': z.infer<typeof Item>
-  'companies/*/bookings/*': Booking
-  /** An invoice has the id of its booking. */
-  'companies/*/invoices/*': { number: number; customer: string; cents: number }
-  /** A scheduled task, with the id of its booking. */
-  'companies/*/reminders/*': { dueAt: number }
-  /** The calls of each action. */
-  'companies/*/calls/*/*': unknown
-}
+type Invoice = { number: number; customer: string; cents: number }
+
+export const model = defineModel({
+  'companies/{company}/customers/*': { schema: Customer, keep: true },
+  'companies/{company}/items/*': { schema: Item, keep: true },
+  'companies/{company}/bookings/*': {
+    type: {} as Booking,
+    index: ['item', 'customer'],
+    keep: true,
+  },
+  // An invoice and a reminder have the id of their booking.
+  'companies/{company}/invoices/*': { type: {} as Invoice, index: ['number'], keep: true },
+  'companies/{company}/reminders/*': { type: {} as { dueAt: number } },
+  'companies/{company}/calls/*/*': { ttlMs: 90 * DAY_MS },
+  'jobs/invoices': {},
+})
+
+export type Paths = ModelPaths<typeof model>

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { createServer, defineFilters, defineTask, hashPassword, typedState } from 'skerry'
+import { createServer, defineRoles, defineTask, hashPassword, typedState } from 'skerry'
 import {
   book,
   cancel,
@@ -14,25 +14,16 @@ import {
   removeCustomer,
   removeItem,
 } from './actions.ts'
-import { Customer, Item, type Paths } from './schema.ts'
+import { model } from './schema.ts'
 
-const HOUR_MS = 3_600_000
 const CLERKS = { ada: 'north', bob: 'north', cleo: 'south' }
 
-const actions = {
-  'companies/*/calls/book/*': book,
-  'companies/*/calls/cancel/*': cancel,
-  'companies/*/calls/invoice/*': invoice,
-  'companies/*/calls/remove-customer/*': removeCustomer,
-  'companies/*/calls/change-customer/*': changeCustomer,
-  'companies/*/calls/remove-item/*': removeItem,
-  'companies/*/calls/change-item/*': changeItem,
-}
+const actions = [book, cancel, invoice, removeCustomer, changeCustomer, removeItem, changeItem]
 
 /** Reminds a customer on the day before a booking. A restore may bring back the reminder of a cancelled one. */
-const remind = defineTask<Paths, 'companies/*/reminders/*'>()({
-  async effect(read, _data, { path }) {
-    const [, company, , id] = path.split('/')
+const remind = defineTask(model, 'companies/{company}/reminders/*', {
+  async effect(read, _data, { path, params: { company } }) {
+    const id = path.split('/').at(-1)
     const booking = await read.get(`companies/${company}/bookings/${id}`)
     if (!booking) return
     const customer = await read.get(`companies/${company}/customers/${booking.data.customer}`)
@@ -41,14 +32,26 @@ const remind = defineTask<Paths, 'companies/*/reminders/*'>()({
   },
 })
 
+const nightly = defineTask(model, 'jobs/invoices', {
+  cron: '0 2 * * *',
+  timeZone: 'UTC',
+  effect: invoiceEndedBookings,
+})
+
 // Clerks change bookings and invoices only by calling actions.
-const clerk = [
-  { verbs: ['read'], paths: ['companies/{team}/**'] },
-  {
-    verbs: ['write'],
-    paths: ['customers/*', 'items/*', 'calls/*/*'].map((glob) => `companies/{team}/${glob}`),
-  },
-]
+const roles = defineRoles(model, {
+  clerk: [
+    { verbs: ['read'], paths: ['companies/{team}/**'] },
+    {
+      verbs: ['write'],
+      paths: [
+        'companies/{team}/customers/*',
+        'companies/{team}/items/*',
+        'companies/{team}/calls/*/*',
+      ],
+    },
+  ],
+})
 
 const app = 'rental/app'
 await build({
@@ -68,7 +71,7 @@ if (!existsSync(tokenFile)) {
     people.push({ name, roles: [`clerk:${company}`], password: await hashPassword(password) })
     console.log(`${name} works for ${company}, and has the password ${password}`)
   }
-  writeFileSync(tokenFile, JSON.stringify({ roles: { clerk }, people }), { mode: 0o600 })
+  writeFileSync(tokenFile, JSON.stringify({ roles, people }), { mode: 0o600 })
 }
 
 const { BACKUP_TO: to, BACKUP_ENCRYPT_TO: encryptTo } = process.env
@@ -79,19 +82,11 @@ const node = await createServer({
   data: 'rental/data',
   backup: to ? { to, encryptTo } : undefined,
   port: Number(process.env.PORT ?? 8800),
-  index: { 'companies/*/bookings/*': ['item', 'customer'], 'companies/*/invoices/*': ['number'] },
+  model,
   actions,
-  tasks: {
-    'companies/*/reminders/*': remind,
-    'jobs/invoices': { cron: '0 2 * * *', timeZone: 'UTC', effect: invoiceEndedBookings },
-  },
-  filters: defineFilters<Paths>()({
-    'companies/*/customers/*': { schema: Customer },
-    'companies/*/items/*': { schema: Item },
-    'companies/*/calls/*/*': { ttlMs: 90 * 24 * HOUR_MS },
-  }),
+  tasks: [remind, nightly],
 })
-const state = typedState<Paths>(node.state)
+const state = typedState(model, node.state)
 
 /** The nightly job. It checks each booking again in a transaction, since a clerk may have been faster. */
 async function invoiceEndedBookings(): Promise<void> {

@@ -39,6 +39,7 @@ export const RUN_ELSEWHERE = [
   ['docs/operate/production.md', '', 'test/starters/production.ts'],
   ['docs/guides/sign-up.md', 'onLinkAccount', 'test/features/accounts/browser.long.test.ts'],
   ['docs/guides/sign-up.md', 'followGuest', 'test/features/accounts/browser.long.test.ts'],
+  ['docs/guides/vite-sign-up.md', '', 'test/guides/vite.long.test.ts'],
   ['docs/guides/teams.md', 'startingOffline', 'test/guides/providers.test.ts'],
   ['docs/guides/business.md', 'examples/rental', 'test/guides/rental.long.test.ts'],
   ['docs/coming-from/alldata.md', 'AlldataServer', 'test/guides/coming-from.long.test.ts'],

@@ -89,10 +89,11 @@ export function project(): string {
     join(packed ?? join(root, 'node_modules'), 'better-auth'),
     join(dir, 'node_modules', 'better-auth'),
   )
-  for (const name of ['standardwebhooks', 'nodemailer', 'yjs', 'zod'])
+  for (const name of ['standardwebhooks', 'nodemailer', 'yjs', 'zod', 'react', 'react-dom'])
     symlinkSync(join(root, 'node_modules', name), join(dir, 'node_modules', name))
   symlinkSync(join(root, 'dist'), join(dir, 'dist'))
-  symlinkSync(join(root, 'node_modules/.bin/esbuild'), join(bin, 'esbuild'))
+  for (const name of ['esbuild', 'vite'])
+    symlinkSync(join(root, 'node_modules/.bin', name), join(bin, name))
   const skerry = join(bin, 'skerry')
   writeFileSync(skerry, `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`)
   chmodSync(skerry, 0o755)

@@ -14,7 +14,10 @@ const WITH_FRAMEWORKS = ['docs/guides/vite.md', 'docs/guides/nextjs.md', 'docs/g
 const STARTERS = ['docs/guides/chat.md', 'docs/guides/till.md']
 /** `rental.long.test.ts` follows this one. */
 const RENTAL = 'docs/guides/business.md'
+/** `vite.long.test.ts` follows this one. */
+const VITE_SIGN_UP = 'docs/guides/vite-sign-up.md'
 const OTHERS = [
+  VITE_SIGN_UP,
   ...FLEET_GUIDES,
   ...WITH_TOOLS,
   ...WITH_FRAMEWORKS,

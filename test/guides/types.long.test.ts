@@ -39,6 +39,7 @@ const compilerOptions = {
   target: 'es2023',
   module: 'preserve',
   moduleDetection: 'force',
+  allowImportingTsExtensions: true,
   jsx: 'react-jsx',
   types: ['node'],
 }

@@ -85,7 +85,6 @@ async function write(page: Page, diary: string): Promise<void> {
 
 test("the guide's app, with real mail: sign-up, reset, an offline sign-out in two tabs, and deletion", async () => {
   const [{ shell, url }, smtp] = await Promise.all([guideProject(), mailServer()])
-  await shell.run('chmod 600 roles.json\n')
   const start = async () =>
     expect(await shell.run(`SMTP_URL=${smtp.url} node --env-file=.env server.mjs &\n`)).toBe(
       'ready\n',
@@ -168,7 +167,6 @@ function withGuests(name: string, body: string): string {
 
 test("the guide's recipe for guests delivers their unsent writes, moves their entries, and erases their storage", async () => {
   const [{ shell, url }, smtp] = await Promise.all([guideProject(withGuests), mailServer()])
-  await shell.run('chmod 600 roles.json\n')
   const start = () => shell.run(`SMTP_URL=${smtp.url} node --env-file=.env server.mjs &\n`)
   expect(await start()).toBe('ready\n')
   async function startGuest(browser: Browser, diary: string) {
