@@ -22,8 +22,17 @@ test("a token file adds an operator's token to those roles", async () => {
   expect((await fetch(`${app.url}/users/${ada.id}/note`, { headers })).status).toBe(200)
 })
 
-test('a node refuses a role that is defined twice, or wrongly', async () => {
-  await expect(startApp({}, { roles })).rejects.toThrow("the option 'roles' defines 'user' too")
+test('a token file may repeat a role of the option', async () => {
+  const app = await startApp(
+    {},
+    { roles, tokenFile: tokenFileWith({ roles: { ...roles, admin } }) },
+  )
+  await (await (await signUp(app, 'ada')).signIn()).write()
+})
+
+test('a node refuses a role that is defined in two ways, or wrongly', async () => {
+  const other = { user: [{ verbs: ['read'] }] } as const
+  await expect(startApp({}, { roles: other })).rejects.toThrow("defines 'user' differently")
   const wrong = { user: [{ verbs: ['raed'] }] } as never
   await expect(startApp({}, { roles: wrong, tokenFile: undefined })).rejects.toThrow(
     /'roles'.*verbs/,
