@@ -31,7 +31,7 @@ const arrows: Record<string, readonly string[]> = {
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['client', 'cluster', 'core'],
   // Whole nodes with their users, for the tests of an app.
-  harness: ['testing', 'assembly', 'server', 'client', 'state', 'core'],
+  harness: ['testing', 'accounts', 'assembly', 'server', 'client', 'state', 'core'],
   door: [
     'harness',
     'testing',

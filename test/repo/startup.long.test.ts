@@ -81,7 +81,7 @@ test('a node loads what only some nodes need when it turns out to be one of them
   expect(packages).toContain('fastify')
 })
 
-test.each(['index', 'cluster', 'events', 'client'])(
+test.each(['index', 'cluster', 'events', 'client', 'testing'])(
   'importing %s loads no package that only some programs need',
   (door) => {
     const { packages } = reached(`src/${door}.ts`, loadedWith)
