@@ -77,7 +77,7 @@ test('mixed writes during bases and across a deploy are restored byte for byte',
   )
 })
 
-test('a restored node continues in the same place, with its actions paused and without sending its files again', async () => {
+test('a restored node continues in the same place, and reopens without sending its files again', async () => {
   const node = await startSent()
   await node.save('job', await node.server.putFile(new Blob(['a photo'])))
   await node.server.close()
@@ -87,9 +87,7 @@ test('a restored node continues in the same place, with its actions paused and w
   heir.data = (await restoreFrom(node.to)).data
   await (await heir.start()).save('after', 1)
   expect([heir.findings(), heir.objects(/\/files\//)]).toEqual(['', files])
-  await expect(heir.server.state.transaction(() => [])).rejects.toMatchObject({
-    code: 'SKERRY_ACTIONS_PAUSED',
-  })
+  await expect.poll(() => heir.server.state.transaction(() => [])).toEqual([])
   expect(await (await restoreFrom(node.to)).read('after')).toBe(1)
 })
 
