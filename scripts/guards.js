@@ -181,8 +181,10 @@ export const GUARDS = {
   },
   recovery: {
     files: [
-      'src/server/devices/recovery/*.ts',
-      'src/state/{action-pause,lost-decisions}.ts',
+      'src/server/{recovery,devices/copies}/*.ts',
+      'src/store/epochs/{starts,restores}.ts',
+      'src/assembly/after-restore.ts',
+      'src/state/losses/{action-pause,lost-decisions}.ts',
       'src/features/backup/continuous/succession.ts',
       'src/store/decisions.ts',
       'src/core/protocol/recovery-parser.ts',

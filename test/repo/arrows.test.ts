@@ -26,7 +26,7 @@ const arrows: Record<string, readonly string[]> = {
   server: ['sync', 'state', 'store', 'runtime', 'core'],
   cluster: ['postgres', 'sync', 'state', 'store', 'runtime', 'core'],
   events: ['cluster', 'sync', 'state', 'store', 'runtime', 'core'],
-  assembly: ['server', 'state', 'store', 'runtime', 'core'],
+  assembly: ['server', 'sync', 'state', 'store', 'runtime', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['client', 'cluster', 'core'],

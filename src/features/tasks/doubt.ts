@@ -1,7 +1,7 @@
 import { isSameJson } from '../../core/json.ts'
 import { collectionOf } from '../../core/path.ts'
 import type { StateParts } from '../../state/parts.ts'
-import type { TaskRepeats } from '../../state/task-repeats.ts'
+import type { TaskRepeats } from '../../state/losses/task-repeats.ts'
 import { isAddition } from '../../state/writes/once.ts'
 import type { WriteRequest } from '../../state/writes/writing.ts'
 import type { Decide, Write } from '../../store/entry-store.ts'

@@ -1,6 +1,6 @@
 import { test } from 'vitest'
 import { override } from '../../../src/sim/override.ts'
-import { ActionPause } from '../../../src/state/action-pause.ts'
+import { ActionPause } from '../../../src/state/losses/action-pause.ts'
 import type { StateOptions } from '../../../src/state/options.ts'
 import { jsonRecord, readTrail } from '../../../src/store/decisions.ts'
 import { RECORD } from '../../../src/store/records.ts'

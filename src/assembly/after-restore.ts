@@ -1,13 +1,13 @@
-import type { Env } from '../../../core/env.ts'
-import { ActionPause, pauseAfterRestore, type RestoredEnd } from '../../../state/action-pause.ts'
-import { jsonRecord } from '../../../store/decisions.ts'
-import type { Engine } from '../../../store/engine.ts'
-import { RECORD } from '../../../store/records.ts'
-import type { Store } from '../../../store/store.ts'
-import { markRestored } from '../../../sync/retention/recovery/restore.ts'
-import { markUnseen } from '../records.ts'
-import { StoreKeys } from './keys.ts'
-import { Restores } from './restores.ts'
+import type { Env } from '../core/env.ts'
+import { ActionPause, pauseAfterRestore, type RestoredEnd } from '../state/losses/action-pause.ts'
+import { jsonRecord } from '../store/decisions.ts'
+import type { Engine } from '../store/engine.ts'
+import { RECORD } from '../store/records.ts'
+import type { Store } from '../store/store.ts'
+import { markRestored } from '../sync/retention/recovery/restore.ts'
+import { markUnseen } from '../server/devices/records.ts'
+import { StoreKeys } from '../server/recovery/keys.ts'
+import { Restores } from '../store/epochs/restores.ts'
 
 interface RestoredBackup {
   readonly takenMs: number

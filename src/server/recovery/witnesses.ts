@@ -1,6 +1,6 @@
-import type { ActionPause } from '../../../state/action-pause.ts'
-import { shortenRun, type Trail, TRAIL_RUNS } from '../../../store/decisions.ts'
-import type { Store } from '../../../store/store.ts'
+import type { ActionPause } from '../../state/losses/action-pause.ts'
+import { shortenRun, type Trail, TRAIL_RUNS } from '../../store/decisions.ts'
+import type { Store } from '../../store/store.ts'
 import type { StoreKeys } from './keys.ts'
 
 /** Matches the run, number and time of each decision, and then the signature of these. */

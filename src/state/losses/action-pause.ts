@@ -1,10 +1,10 @@
-import { pack, unpack } from '../core/codec.ts'
-import { type Env, wallMs } from '../core/env.ts'
-import { skerryError } from '../core/errors.ts'
-import type { Decision, LostRun } from '../store/decisions.ts'
-import type { GateMode } from '../store/gate.ts'
-import { RECORD } from '../store/records.ts'
-import type { Store } from '../store/store.ts'
+import { pack, unpack } from '../../core/codec.ts'
+import { type Env, wallMs } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Decision, LostRun } from '../../store/decisions.ts'
+import type { GateMode } from '../../store/gate.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
 import { type DecisionStore, LostDecisions } from './lost-decisions.ts'
 
 /** Nobody resumes a node without actions. If its app gets some much later, they must not begin paused. */

@@ -13,7 +13,7 @@ import { listHiddenFrom, omitHidden } from '../../../state/rules/hidden-fields.t
 import { restoreOmitted } from '../../../state/writes/hidden-values.ts'
 import type { Principal } from '../../access/access.ts'
 import type { Lack } from './comparison.ts'
-import type { Fork } from './starts.ts'
+import type { Fork } from '../../../store/epochs/starts.ts'
 
 const OTHER_VALUES =
   "the node's entry is from a copy without hidden fields, and this one has other values of them"

@@ -1,11 +1,11 @@
-import { pack, unpack } from '../../../core/codec.ts'
-import { timestampOf } from '../../../core/entry.ts'
-import type { Engine } from '../../../store/engine.ts'
-import { type Identity, inHistory, unpackIdentity } from '../../../store/epochs/identity.ts'
-import { IDENTITY_KEY } from '../../../store/layout.ts'
-import { readMetadata } from '../../../store/reading.ts'
-import { RECORD } from '../../../store/records.ts'
-import type { MetadataRecord, Position, Store } from '../../../store/store.ts'
+import { pack, unpack } from '../../core/codec.ts'
+import { timestampOf } from '../../core/entry.ts'
+import type { Engine } from '../engine.ts'
+import { type Identity, inHistory, unpackIdentity } from './identity.ts'
+import { IDENTITY_KEY } from '../layout.ts'
+import { readMetadata } from '../reading.ts'
+import { RECORD } from '../records.ts'
+import type { MetadataRecord, Position, Store } from '../store.ts'
 
 const RESTORES_KEPT = 5
 

@@ -1,9 +1,9 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
-import { type Env, wallMs } from '../../../core/env.ts'
-import { jsonRecord, readJson } from '../../../store/decisions.ts'
-import { RECORD } from '../../../store/records.ts'
-import type { MetadataRecord, Store } from '../../../store/store.ts'
+import { type Env, wallMs } from '../../core/env.ts'
+import { jsonRecord, readJson } from '../../store/decisions.ts'
+import { RECORD } from '../../store/records.ts'
+import type { MetadataRecord, Store } from '../../store/store.ts'
 
 const KEYS_KEPT = 10
 

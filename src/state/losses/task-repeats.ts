@@ -1,9 +1,9 @@
-import { pack, unpack } from '../core/codec.ts'
-import type { Hash } from '../core/entry.ts'
-import { NS_PER_MS } from '../core/env.ts'
-import { serial } from '../core/serial.ts'
-import { RECORD } from '../store/records.ts'
-import type { Store } from '../store/store.ts'
+import { pack, unpack } from '../../core/codec.ts'
+import type { Hash } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { serial } from '../../core/serial.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
 
 type RecordStore = Pick<Store, 'noteNow' | 'changeNotes'>
 

@@ -1,5 +1,5 @@
-import type { MissingDecisions } from '../core/device-recovery.ts'
-import { serial } from '../core/serial.ts'
+import type { MissingDecisions } from '../../core/device-recovery.ts'
+import { serial } from '../../core/serial.ts'
 import {
   countKnown,
   type Decision,
@@ -12,9 +12,9 @@ import {
   shortenRun,
   type Trail,
   TRAIL_RUNS,
-} from '../store/decisions.ts'
-import { RECORD } from '../store/records.ts'
-import type { MetadataRecord, Store } from '../store/store.ts'
+} from '../../store/decisions.ts'
+import { RECORD } from '../../store/records.ts'
+import type { MetadataRecord, Store } from '../../store/store.ts'
 
 export type DecisionStore = Pick<Store, 'noteNow' | 'changeNotes' | 'catchUp'>
 

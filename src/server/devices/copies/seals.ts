@@ -3,7 +3,7 @@ import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import { type NodePosition, SEAL_STAMP } from '../../../core/protocol/recovery.ts'
 import type { Trail } from '../../../store/decisions.ts'
 import type { Decided } from '../../../store/store.ts'
-import type { StoreKeys } from './keys.ts'
+import type { StoreKeys } from '../../recovery/keys.ts'
 
 const MAX_SEALED_BYTES = 32 * 1024
 

@@ -15,7 +15,7 @@ import {
   positionNotice,
 } from '../../../core/protocol/recovery.ts'
 import { serial } from '../../../core/serial.ts'
-import { isReopening } from '../../../state/action-pause.ts'
+import { isReopening } from '../../../state/losses/action-pause.ts'
 import type {
   ClientWrite,
   DeliveryItem,
@@ -25,12 +25,12 @@ import type { Principal } from '../../access/access.ts'
 import type { Logger } from '../../log.ts'
 import { type Decision, findPlainLoss, Offer } from './offer.ts'
 import { PendingEdits } from './pending-edits.ts'
-import type { Reopening } from './reopening.ts'
+import type { Reopening } from '../../recovery/reopening.ts'
 import { mayReport } from './reports.ts'
 import { SealOffer, type SealParts } from './seal-offer.ts'
 import { isSeal, sealCall } from './seals.ts'
 import { readSources } from './sources.ts'
-import { runIdOf } from './starts.ts'
+import { runIdOf } from '../../../store/epochs/starts.ts'
 
 /** The time for which a recovery waits for a device's next page. */
 const SILENCE_MS = 60_000

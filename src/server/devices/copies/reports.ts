@@ -6,7 +6,7 @@ import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { EVERYONE, type Principal } from '../../access/access.ts'
-import { isEarlierBranch, type Lineage, runIdOf } from './starts.ts'
+import { isEarlierBranch, type Lineage, runIdOf } from '../../../store/epochs/starts.ts'
 
 /** A device beyond these limits keeps its copies, and reports again after each recovery. */
 const MAX_REPORTS_OF_USER = 1000

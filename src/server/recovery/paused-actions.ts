@@ -2,15 +2,15 @@ import {
   COST_OF_MISSING,
   describeMissing,
   type MissingDecisions,
-} from '../../../core/device-recovery.ts'
-import type { UnseenDevices } from '../../../core/devices.ts'
-import { withReason } from '../../../core/error-reasons.ts'
-import { skerryError } from '../../../core/errors.ts'
-import type { Finding } from '../../../core/fleet/findings.ts'
-import { counted, listed } from '../../../core/fleet/format.ts'
-import { unseenWords } from '../../../core/fleet/unseen-devices.ts'
-import type { StateParts } from '../../../state/parts.ts'
-import type { ActionPause, PauseCause } from '../../../state/action-pause.ts'
+} from '../../core/device-recovery.ts'
+import type { UnseenDevices } from '../../core/devices.ts'
+import { withReason } from '../../core/error-reasons.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Finding } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
+import { unseenWords } from '../../core/fleet/unseen-devices.ts'
+import type { StateParts } from '../../state/parts.ts'
+import type { ActionPause, PauseCause } from '../../state/losses/action-pause.ts'
 
 const RECOVER_FIRST =
   'Calls wait, so that nothing is booked or numbered twice. First let the lost entries return from devices or peers; have your users open the app.'

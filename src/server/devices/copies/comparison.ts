@@ -18,9 +18,9 @@ import { isYjsChunk } from '../../../core/yjs-chunk.ts'
 import { matches } from '../../../core/path.ts'
 import { lateWritesAt } from '../../../store/feed/late-writes.ts'
 import type { Store } from '../../../store/store.ts'
-import type { LastVersions } from './restores.ts'
+import type { LastVersions } from '../../../store/epochs/restores.ts'
 import type { Sources } from './sources.ts'
-import { areOfOneHistory, type Fork } from './starts.ts'
+import { areOfOneHistory, type Fork } from '../../../store/epochs/starts.ts'
 import type { SupersededVersions } from './superseded.ts'
 
 /** The result for a copy that the node needs. */

@@ -1,10 +1,10 @@
-import { pack, unpack } from '../../../core/codec.ts'
-import { NS_PER_MS, nsToMs } from '../../../core/env.ts'
-import { recoveredIn, START_ID_DIGITS, versionIn } from '../../../core/merge/merge.ts'
-import { type NodePosition, STARTS_KEPT } from '../../../core/protocol/recovery.ts'
-import { readMetadata } from '../../../store/reading.ts'
-import { RECORD } from '../../../store/records.ts'
-import type { Position, Store } from '../../../store/store.ts'
+import { pack, unpack } from '../../core/codec.ts'
+import { NS_PER_MS, nsToMs } from '../../core/env.ts'
+import { recoveredIn, START_ID_DIGITS, versionIn } from '../../core/merge/merge.ts'
+import { type NodePosition, STARTS_KEPT } from '../../core/protocol/recovery.ts'
+import { readMetadata } from '../reading.ts'
+import { RECORD } from '../records.ts'
+import type { Position, Store } from '../store.ts'
 import { Restores } from './restores.ts'
 
 /** The number of a store's oldest changes that tell since when it has had data. */
