@@ -1,5 +1,5 @@
 import { cpSync, readFileSync } from 'node:fs'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect } from '../../../src/client.ts'
 import { diagnoseContinuous } from '../../../src/features/backup/server/continuous-findings.ts'
 import type { Header } from '../../../src/features/backup/continuous/catalog.ts'
@@ -7,6 +7,7 @@ import { DailyCount } from '../../../src/features/backup/continuous/daily-count.
 import { createServer, type TaskTry } from '../../../src/index.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { tablet } from '../../client/offline/tablet.ts'
 import { failure, runningNode } from '../../server/running.ts'
 import { SendingNode } from './continuous.ts'
 import { BILLING, HeldBucket, startWaiting } from './held-bucket.ts'
@@ -70,15 +71,28 @@ test("a device's backlog of 400 calls shares its segments", async () => {
     ],
   }
   const { bucket, server } = await startWaiting({ actions: { 'sell/*': sell } })
+  // On a slow machine, a delivery can take longer than the node waits for its bucket.
+  vi.spyOn(server.store.gate!, 'giveUp').mockReturnValue()
   const watcher = connect(server.url)
-  const device = connect(server.url, { offline: true })
-  onTestFinished(async () => void (await Promise.all([watcher.close(), device.close()])))
+  onTestFinished(() => watcher.close())
   let sales = 0
   watcher.watch('sales/*', (list) => (sales = list.length))
+  const device = tablet()
+  const offline = await device.start()
+  await Promise.all(Array.from({ length: 400 }, () => offline.push('sell/*', {})))
+
   const before = bucket.segmentCount
-  await Promise.all(Array.from({ length: 400 }, () => device.push('sell/*', {})))
-  await expect.poll(() => sales, { timeout: 20_000 }).toBe(400)
-  expect(bucket.segmentCount - before).toBeLessThanOrEqual(20)
+  bucket.hold()
+  await device.start(server)
+  // A segment arrives only after a whole delivery of 100 calls, so a call that waited for its own would block the rest.
+  async function passSegments() {
+    const { count } = await server.state.text.parts.functions.reads.count('sales/*')
+    if (count % 100 === 0) bucket.releaseHeld()
+    return sales
+  }
+  await expect.poll(passSegments, { timeout: 60_000 }).toBe(400)
+  // The watcher asks for one segment after the first calls of a delivery, and the rest share the next.
+  expect(bucket.segmentCount - before).toBeLessThanOrEqual(8)
 })
 
 test('after 5 s without the bucket, the node goes on and says so, until it has caught up', async () => {
