@@ -1,7 +1,7 @@
 import type { Env } from '../core/env.ts'
 import { ActionPause, pauseAfterRestore, type RestoredEnd } from '../state/losses/action-pause.ts'
-import { jsonRecord } from '../store/decisions.ts'
 import type { Engine } from '../store/engine.ts'
+import { encodeRecord } from '../store/metadata.ts'
 import { RECORD } from '../store/records.ts'
 import type { Store } from '../store/store.ts'
 import { markRestored } from '../sync/retention/recovery/restore.ts'
@@ -38,6 +38,6 @@ export async function prepareRecovery(
   await pauseAfterRestore(store, env)
   await new StoreKeys(store, env).renew()
   const name = RECORD.restoredEnd
-  await store.saveNotes([mayReopen ? jsonRecord(name, end) : { name }])
+  await store.saveNotes([mayReopen ? encodeRecord(name, end) : { name }])
   return mayReopen
 }

@@ -1,7 +1,6 @@
 import { pack } from '../core/codec.ts'
 import type { CancelTimer, Env } from '../core/env.ts'
 import { intersect } from '../core/path.ts'
-import { readMetadata } from '../store/reading.ts'
 import { RECORD } from '../store/records.ts'
 import type { Store } from '../store/store.ts'
 import { readNodeAt } from './addresses/addresses.ts'
@@ -56,7 +55,7 @@ export class FirstSync {
     if (this.#awaited.length === 0) return
     const saved = await readDecodedMetadata(store, RECORD.awaitedLeaders, texts)
     if (saved !== undefined) this.#keep((leader) => saved.includes(this.#nameOf(leader)))
-    else if (await readMetadata(store, RECORD.synced)) this.#awaited = []
+    else if (store.noteNow(RECORD.synced)) this.#awaited = []
     // A node may have stopped before it saved either record, which 0.9.0 did only at the next heartbeat.
     for (const leader of this.#awaited)
       if (await hasCheckpoints(store, this.#env, leader)) this.#keep((other) => other !== leader)

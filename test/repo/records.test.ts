@@ -3,19 +3,17 @@ import { RECORD } from '../../src/store/records.ts'
 import { declarationsOf, nodeSources, recordRows } from './records.ts'
 
 const USES_RECORDS =
-  /\b(saveNotes|notes|metadataKey|readMetadata|readDecodedMetadata|readRecord|readRecords)(\?\.|!|<\w+>)?\(/
+  /\b(saveNotes|notes|noteNow|metadataKey|readDecodedMetadata|readRecord|readRecords)(\?\.|!|<\w+>)?\(/
 
 /** Matches the start of an expression that names a record: a quote, or an identifier. */
 const NAME =
-  /(?:\b(?:notes|metadataKey|recordOf)(?:\?\.|!)?\(|\b(?:readMetadata|readDecodedMetadata|readRecord|readRecords)(?:<\w+>)?\([\w.#]+, |\{\s+name: )(?:`\$\{)?(['`][^'`]*|[\w.#]+)/g
+  /(?:\b(?:notes|noteNow|metadataKey|encodeRecord)(?:\?\.|!)?\(|\b(?:readDecodedMetadata|readRecord|readRecords)(?:<\w+>)?\([\w.#]+, |\{\s+name: )(?:`\$\{)?(['`][^'`]*|[\w.#]+)/g
 
 /** These files take every name from their callers. */
 const GENERIC = [
   'src/features/postgres/store/replica.ts',
-  'src/features/users/records.ts',
   'src/store/commit/group.ts',
   'src/store/local.ts',
-  'src/store/reading.ts',
   'src/store/shared/runs.ts',
   'src/store/store.ts',
 ]
@@ -43,8 +41,8 @@ test.each([
   "store.saveNotes([{ name: 'new', value }])",
   'metadataKey(`new ${id}`)',
   "const PREFIX = 'new/'\nstore.notes(PREFIX)",
-  'this.#name = `new/${id}`\nreadMetadata(this.#store, this.#name)',
-  'function nameOf(id) {\n  return `new ${id}`\n}\nreadMetadata(store, nameOf(1))',
+  'this.#name = `new/${id}`\nreadRecord(this.#store, this.#name)',
+  'function nameOf(id) {\n  return `new ${id}`\n}\nreadRecord(store, nameOf(1))',
 ])('an undeclared record is found in %j', (text) => {
   expect(literalNames(text)).toHaveLength(1)
 })

@@ -1,7 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { type Env, wallMs } from '../../core/env.ts'
-import { jsonRecord, readJson } from '../../store/decisions.ts'
+import { encodeRecord, readRecord } from '../../store/metadata.ts'
 import { RECORD } from '../../store/records.ts'
 import type { MetadataRecord, Store } from '../../store/store.ts'
 
@@ -43,13 +43,13 @@ export class StoreKeys {
 
   /** True for a store that began empty a short time ago, and so can't verify the signatures of one that it replaces. */
   get isNewStore(): boolean {
-    return wallMs(this.#env) < (this.#read<number>(RECORD.newStoreUntil) ?? 0)
+    return wallMs(this.#env) < (readRecord<number>(this.#store, RECORD.newStoreUntil) ?? 0)
   }
 
   async makeFirst(): Promise<void> {
     if (this.#keys.length > 0) return
     const beganEmpty = this.#store.lastStampAtStart === 0n
-    const until = jsonRecord(RECORD.newStoreUntil, wallMs(this.#env) + NEW_STORE_MS)
+    const until = encodeRecord(RECORD.newStoreUntil, wallMs(this.#env) + NEW_STORE_MS)
     // Another server of the store may be first.
     await this.#store.changeNotes(() =>
       this.#keys.length > 0 ? [] : [this.#withNewKey(), ...(beganEmpty ? [until] : [])],
@@ -97,17 +97,13 @@ export class StoreKeys {
   }
 
   get #keys(): readonly Key[] {
-    return this.#read<Key[]>(RECORD.decisionKeys) ?? []
-  }
-
-  #read<T>(name: string): T | undefined {
-    return readJson<T>((each) => this.#store.noteNow(each), name)
+    return readRecord<Key[]>(this.#store, RECORD.decisionKeys) ?? []
   }
 
   #withNewKey(): MetadataRecord {
     const makeSecret = () => randomBytes(KEY_BYTES).toString('base64url')
     const key: Key = { signing: makeSecret(), sealing: makeSecret(), madeMs: wallMs(this.#env) }
-    return jsonRecord(RECORD.decisionKeys, [key, ...this.#keys].slice(0, KEYS_KEPT))
+    return encodeRecord(RECORD.decisionKeys, [key, ...this.#keys].slice(0, KEYS_KEPT))
   }
 }
 

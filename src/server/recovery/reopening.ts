@@ -2,7 +2,7 @@ import { Deferred } from '../../core/deferred.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { type ActionPause, isReopening, type RestoredEnd } from '../../state/losses/action-pause.ts'
-import { jsonRecord, readJson } from '../../store/decisions.ts'
+import { encodeRecord, readRecord } from '../../store/metadata.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { type Logger, warnOperator } from '../log.ts'
@@ -41,7 +41,7 @@ export class Reopening {
 
   /** Defined until the backup has called {@link confirm} or {@link refuse}, or an operator has resumed. */
   get end(): RestoredEnd | undefined {
-    return readJson<RestoredEnd>((name) => this.#parts.store.noteNow(name), RECORD.restoredEnd)
+    return readRecord<RestoredEnd>(this.#parts.store, RECORD.restoredEnd)
   }
 
   /** Call it once the node listens. */
@@ -69,7 +69,7 @@ export class Reopening {
       await restores.markReopened([
         { name: RECORD.actionsPausedAt },
         { name: RECORD.restoredEnd },
-        awaitsDevice ? jsonRecord(RECORD.awaitsDevice, true) : { name: RECORD.awaitsDevice },
+        awaitsDevice ? encodeRecord(RECORD.awaitsDevice, true) : { name: RECORD.awaitsDevice },
       ])
       if (end.wait === 'all') devices.markAllSeen()
       logger.info({ node: store.nodeId }, 'the restore has all decisions, so the node reopens')

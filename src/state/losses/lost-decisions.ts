@@ -3,7 +3,6 @@ import { serial } from '../../core/serial.ts'
 import {
   countKnown,
   type Decision,
-  jsonRecord,
   type LostRun,
   readLostRuns,
   type ReadRecord,
@@ -13,6 +12,7 @@ import {
   type Trail,
   TRAIL_RUNS,
 } from '../../store/decisions.ts'
+import { encodeRecord } from '../../store/metadata.ts'
 import { RECORD } from '../../store/records.ts'
 import type { MetadataRecord, Store } from '../../store/store.ts'
 
@@ -113,7 +113,7 @@ export class LostDecisions {
         const settled = runs.find(({ run }) => run === row.run)?.number
         return settled === undefined ? row : { ...row, settled }
       })
-      return runs.length > 0 ? [jsonRecord(RECORD.lostDecisions, rows), ...others] : others
+      return runs.length > 0 ? [encodeRecord(RECORD.lostDecisions, rows), ...others] : others
     })
   }
 

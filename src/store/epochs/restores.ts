@@ -3,7 +3,6 @@ import { timestampOf } from '../../core/entry.ts'
 import type { Engine } from '../engine.ts'
 import { type Identity, inHistory, unpackIdentity } from './identity.ts'
 import { IDENTITY_KEY } from '../layout.ts'
-import { readMetadata } from '../reading.ts'
 import { RECORD } from '../records.ts'
 import type { MetadataRecord, Position, Store } from '../store.ts'
 
@@ -52,7 +51,7 @@ export class Restores {
   }
 
   async load(): Promise<void> {
-    const bytes = await readMetadata(this.#store, RECORD.restores)
+    const bytes = this.#store.noteNow(RECORD.restores)
     this.#rows = bytes ? (unpack(bytes) as Row[]) : []
   }
 

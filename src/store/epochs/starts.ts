@@ -1,8 +1,7 @@
-import { pack, unpack } from '../../core/codec.ts'
 import { NS_PER_MS, nsToMs } from '../../core/env.ts'
 import { recoveredIn, START_ID_DIGITS, versionIn } from '../../core/merge/merge.ts'
 import { type NodePosition, STARTS_KEPT } from '../../core/protocol/recovery.ts'
-import { readMetadata } from '../reading.ts'
+import { encodeRecord, readRecord } from '../metadata.ts'
 import { RECORD } from '../records.ts'
 import type { Position, Store } from '../store.ts'
 import { Restores } from './restores.ts'
@@ -100,9 +99,8 @@ export class Starts {
 
   async load(): Promise<void> {
     await this.restores.load()
-    const bytes = await readMetadata(this.#store, RECORD.starts)
-    if (bytes === undefined) return
-    const stored = JSON.parse(unpack(bytes) as string) as Start[]
+    const stored = readRecord<Start[]>(this.#store, RECORD.starts)
+    if (stored === undefined) return
     const added = this.#starts.filter(({ id }) => stored.every((start) => start.id !== id))
     this.#isUsed = true
     this.#replace([...stored, ...added])
@@ -137,7 +135,7 @@ export class Starts {
   save(): void {
     this.#isUsed = true
     this.#saving ??= this.#store
-      .saveNotes([{ name: RECORD.starts, value: pack(JSON.stringify(this.#starts)) }])
+      .saveNotes([encodeRecord(RECORD.starts, this.#starts)])
       .catch((error: unknown) => {
         this.#saving = undefined
         this.#failed(error)

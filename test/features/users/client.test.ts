@@ -357,10 +357,10 @@ test('a jump of the clock during a renewal does not extend the session', async (
   const { office } = await officeWith({ people: users }, {}, env)
   const { token } = await signIn(office.url, as('ada'))
   // The node looks for its key between the check and the signature.
-  const notes = office.store.notes.bind(office.store)
-  vi.spyOn(office.store, 'notes').mockImplementation((prefix) => {
-    if (prefix.includes('people/key/')) aheadNs = 13n * 3_600_000_000_000n
-    return notes(prefix)
+  const noteNow = office.store.noteNow.bind(office.store)
+  vi.spyOn(office.store, 'noteNow').mockImplementation((name) => {
+    if (name.includes('people/key/')) aheadNs = 13n * 3_600_000_000_000n
+    return noteNow(name)
   })
   const headers = { authorization: `Bearer ${token}` }
   const response = await fetch(`${office.url}/_skerry/refresh`, { method: 'POST', headers })

@@ -2,7 +2,8 @@ import { test } from 'vitest'
 import { override } from '../../../src/sim/override.ts'
 import { ActionPause } from '../../../src/state/losses/action-pause.ts'
 import type { StateOptions } from '../../../src/state/options.ts'
-import { jsonRecord, readTrail } from '../../../src/store/decisions.ts'
+import { readTrail } from '../../../src/store/decisions.ts'
+import { encodeRecord } from '../../../src/store/metadata.ts'
 import { RECORD } from '../../../src/store/records.ts'
 import { expectFoundOut } from '../../sim/seeds.ts'
 import { type Defects, lossesScenario } from './losses.ts'
@@ -31,7 +32,7 @@ test('it notices a node that forgets its own decisions', async () => {
 /** Keeps only the last run of a trail. */
 function forgetOlder(bytes: Uint8Array | undefined): Uint8Array | undefined {
   const trail = readTrail(() => bytes)
-  return jsonRecord(RECORD.lastDecisions, trail.slice(0, 1)).value
+  return encodeRecord(RECORD.lastDecisions, trail.slice(0, 1)).value
 }
 
 test('it notices a resume that counts no lost decisions', async () => {

@@ -229,7 +229,7 @@ export class DeviceChannel {
     const decision = this.#asked?.ticket === version ? this.#asked?.decision : undefined
     // A device first ends the offer that it has begun, which can take minutes.
     if (this.#asked) this.#awaitPage()
-    if (await this.#parts.reports.isDropped(run)) return JSON.stringify(copies.map(() => 'reread'))
+    if (this.#parts.reports.isDropped(run)) return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')
     const isReported = report?.runs.includes(runIdOf(run)) === true
     // Seals go first, since the device's own copies of their entries would need --trust.
@@ -237,7 +237,8 @@ export class DeviceChannel {
     const seals = new SealOffer(this.#parts, this.#socket.principal, isReported, ofOperator)
     const answered = new Map<Copy, CopyAnswer>()
     for (const seal of copies.filter(isSeal)) answered.set(seal, await seals.answer(seal))
-    const [isForeign, sources] = [await starts.isForeign(run), await readSources(store)]
+    const isForeign = await starts.isForeign(run)
+    const sources = readSources(store)
     const offered = { run, isReported, isForeign, sources }
     const offer = new Offer(this.#parts, this.#socket.principal, offered, decision)
     const ofPlain = await offer.answer(copies.filter((copy) => !answered.has(copy)))

@@ -67,7 +67,7 @@ export async function lackOf(
   const wasThere = stored?.entry.data && fork.isRelated && !fork.hasDiverged
   if (data === null && unverified && !wasThere) return undefined
   const whole = stored && versionIn(stored.entry).whole
-  const edited = whole?.stamp === stamp ? [] : await superseded.at(path)
+  const edited = whole?.stamp === stamp ? [] : superseded.at(path)
   const isSuperseded = edited.some(
     (base) =>
       stamp === base.stamp || (stamp < base.stamp && areOfOneHistory(position, base.position)),

@@ -26,7 +26,7 @@ import { SupersededVersions } from './superseded.ts'
 import { awaitUploads, type Upload } from './uploads.ts'
 import { Witnesses } from '../../recovery/witnesses.ts'
 
-/** The interval at which a server reads the reports that other servers of its store have saved. */
+/** The interval at which a server of a shared store saves the proofs and the key that the store lacks. */
 const REFRESH_MS = 10_000
 
 /** Devices offer their copies again once no version has been superseded for this long. */
@@ -74,7 +74,8 @@ export class DeviceRecovery {
     isAlone: () => boolean,
   ) {
     const { store, env, failed } = parts
-    const [starts, reports] = [new Starts(store, failed), new DeviceReports(store)]
+    const starts = new Starts(store, failed)
+    const reports = new DeviceReports(store, failed)
     const keys = new StoreKeys(store, env)
     const pause = parts.state.parts.pause!
     this.witnesses = new Witnesses(store, keys, pause, failed)

@@ -2,7 +2,7 @@ import { pack, unpack } from '../../../core/codec.ts'
 import type { Diagnosis } from '../../../core/fleet/findings.ts'
 import { counted, countOf, listed } from '../../../core/fleet/format.ts'
 import { serial } from '../../../core/serial.ts'
-import { readMetadata } from '../../../store/reading.ts'
+import { encodeRecord, readRecord, RecordTable } from '../../../store/metadata.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { EVERYONE, type Principal } from '../../access/access.ts'
@@ -55,52 +55,43 @@ export function mayReport(user: Principal): boolean {
 
 /** Stores which devices have set entries aside, and the runs whose copies an operator has dropped. */
 export class DeviceReports {
-  byDevice = new Map<string, DeviceReport>()
   readonly #store: Store
+  readonly #table: RecordTable<DeviceReport>
   readonly #inOrder = serial()
 
-  constructor(store: Store) {
+  constructor(store: Store, failed: (error: unknown) => void) {
     this.#store = store
+    this.#table = new RecordTable(store, RECORD.deviceCopies, failed)
   }
 
+  get byDevice(): ReadonlyMap<string, DeviceReport> {
+    return this.#table.rows
+  }
+
+  /** Resolves once {@link byDevice} has all reports that were received so far. */
   load(): Promise<void> {
-    return this.#inOrder(async () => {
-      const reports = (await this.#store.notes(RECORD.deviceCopies)).map(
-        ({ value }) => JSON.parse(unpack(value) as string) as DeviceReport,
-      )
-      this.byDevice = new Map(reports.map((report) => [report.device, report]))
-    })
+    return this.#inOrder(() => this.#table.load())
   }
 
   /** Replaces a device's report. If the store fails, it holds in memory. */
   note(report: DeviceReport): Promise<void> {
     return this.#inOrder(async () => {
       const { device, user, count } = report
-      if (count === 0) this.byDevice.delete(device)
+      if (count === 0) await this.#table.hold(device, undefined)
       else if (this.byDevice.has(device) || this.#hasRoomFor(user))
-        this.byDevice.set(device, report)
-      else return
-      const [name, json] = [
-        RECORD.deviceCopies + device,
-        count > 0 ? JSON.stringify(report) : undefined,
-      ]
-      const before = await readMetadata(this.#store, name)
-      if (json !== (before && unpack(before)))
-        await this.#store.saveNotes([{ name, ...(json && { value: pack(json) }) }])
+        await this.#table.hold(device, report)
     })
   }
 
   /** True if an operator has given up the copies of this run of a position. */
-  async isDropped(run: string): Promise<boolean> {
-    if ((await this.#readDroppedRuns()).includes(runIdOf(run))) return true
-    const bytes = await readMetadata(this.#store, RECORD.lastDrop)
-    return (
-      bytes !== undefined && isEarlierBranch(run, JSON.parse(unpack(bytes) as string) as Lineage)
-    )
+  isDropped(run: string): boolean {
+    if (this.#readDroppedRuns().includes(runIdOf(run))) return true
+    const lastDrop = readRecord<Lineage>(this.#store, RECORD.lastDrop)
+    return lastDrop !== undefined && isEarlierBranch(run, lastDrop)
   }
 
-  async #readDroppedRuns(): Promise<string[]> {
-    const bytes = await readMetadata(this.#store, RECORD.droppedRuns)
+  #readDroppedRuns(): string[] {
+    const bytes = this.#store.noteNow(RECORD.droppedRuns)
     return bytes ? (unpack(bytes) as string[]) : []
   }
 
@@ -112,16 +103,11 @@ export class DeviceReports {
     return this.#inOrder(async () => {
       // The current run may yet be lost, whatever a device says of it.
       const runs = reports.flatMap((report) => report.runs).filter((run) => run !== this.#store.run)
-      const all = [...new Set([...(await this.#readDroppedRuns()), ...runs])].slice(
-        -MAX_DROPPED_RUNS,
+      const all = [...new Set([...this.#readDroppedRuns(), ...runs])].slice(-MAX_DROPPED_RUNS)
+      await this.#table.save(
+        reports.map(({ device }) => [device, undefined]),
+        [{ name: RECORD.droppedRuns, value: pack(all) }, encodeRecord(RECORD.lastDrop, lineage)],
       )
-      const removed = reports.map(({ device }) => ({ name: RECORD.deviceCopies + device }))
-      await this.#store.saveNotes([
-        { name: RECORD.droppedRuns, value: pack(all) },
-        { name: RECORD.lastDrop, value: pack(JSON.stringify(lineage)) },
-        ...removed,
-      ])
-      for (const { device } of reports) this.byDevice.delete(device)
     })
   }
 

@@ -46,7 +46,7 @@ export class SealOffer {
     const decision = opened.trail[0]!
     await witnesses.accept(opened.trail)
     if (pause.losses.has(decision)) return 'release'
-    if (await reports.isDropped(opened.position.run)) return 'reread'
+    if (reports.isDropped(opened.position.run)) return 'reread'
     const answer = await this.#offerEntries(seal.path, opened)
     if (answer === 'release') await pause.losses.markReturned(decision)
     return answer
@@ -74,7 +74,7 @@ export class SealOffer {
         isReported: this.#isReported,
         isForeign: false,
         sealedAt: copies.reduce((last, { stamp }) => (stamp > last ? stamp : last), 0n),
-        sources: await readSources(this.#parts.store),
+        sources: readSources(this.#parts.store),
       },
       decision,
     )

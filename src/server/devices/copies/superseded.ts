@@ -1,9 +1,8 @@
-import { pack, unpack } from '../../../core/codec.ts'
 import type { NodePosition } from '../../../core/protocol/recovery.ts'
 import type { Env } from '../../../core/env.ts'
 import { hashOfPath } from '../../../core/hash-tree.ts'
 import { serial } from '../../../core/serial.ts'
-import { readMetadata } from '../../../store/reading.ts'
+import { encodeRecord, readRecord } from '../../../store/metadata.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 
@@ -31,8 +30,8 @@ export class SupersededVersions {
     this.#env = env
   }
 
-  async at(path: string): Promise<LostVersion[]> {
-    return (await this.#read(nameOf(path)))
+  at(path: string): LostVersion[] {
+    return this.#read(nameOf(path))
       .filter(([hash]) => hash === this.#hashOf(path))
       .map(([, stamp, position]) => ({ path, stamp: BigInt(stamp), position }))
   }
@@ -43,19 +42,14 @@ export class SupersededVersions {
       for (const { path, stamp, position } of versions) {
         const name = nameOf(path)
         const row: Row = [this.#hashOf(path), `${stamp}`, position]
-        slots.set(name, [...(slots.get(name) ?? (await this.#read(name))), row].slice(-ROWS_KEPT))
+        slots.set(name, [...(slots.get(name) ?? this.#read(name)), row].slice(-ROWS_KEPT))
       }
-      const records = [...slots].map(([name, rows]) => ({
-        name,
-        value: pack(JSON.stringify(rows)),
-      }))
-      await this.#store.saveNotes(records)
+      await this.#store.saveNotes(Array.from(slots, ([name, rows]) => encodeRecord(name, rows)))
     })
   }
 
-  async #read(name: string): Promise<Row[]> {
-    const bytes = await readMetadata(this.#store, name)
-    return bytes ? (JSON.parse(unpack(bytes) as string) as Row[]) : []
+  #read(name: string): Row[] {
+    return readRecord<Row[]>(this.#store, name) ?? []
   }
 
   /** A deleted entry must not leave its path behind. */

@@ -1,5 +1,5 @@
-import { pack, readText, unpack } from '../../../../core/codec.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
+import { decodeRecord, encodeRecord } from '../../../../store/metadata.ts'
 import { RECORD } from '../../../../store/records.ts'
 import type { MetadataRecord, Store } from '../../../../store/store.ts'
 
@@ -40,7 +40,7 @@ export class RecordLog<T> {
   async load(): Promise<void> {
     const records = new Map<string, T>()
     for (const { name, value } of await this.#store.notes(this.#prefix)) {
-      records.set(name.slice(this.#prefix.length), JSON.parse(readText(unpack(value), name)) as T)
+      records.set(name.slice(this.#prefix.length), decodeRecord<T>(value))
       if (records.size % RECORDS_PER_TURN === 0) await turnEnd()
     }
     this.#stored.clear()
@@ -103,7 +103,7 @@ export class RecordLog<T> {
 
   #recordOf(key: string, record: T | undefined): MetadataRecord {
     const name = this.#prefix + key
-    return record === undefined ? { name } : { name, value: pack(JSON.stringify(record)) }
+    return record === undefined ? { name } : encodeRecord(name, record)
   }
 }
 
