@@ -182,7 +182,7 @@ export const GUARDS = {
   recovery: {
     files: [
       'src/server/{recovery,devices/copies}/*.ts',
-      'src/store/epochs/{starts,restores}.ts',
+      'src/store/epochs/{ancestry,positions}.ts',
       'src/assembly/after-restore.ts',
       'src/state/losses/{action-pause,lost-decisions}.ts',
       'src/features/backup/continuous/succession.ts',

@@ -1,13 +1,13 @@
 import type { Env } from '../core/env.ts'
 import { ActionPause, pauseAfterRestore, type RestoredEnd } from '../state/losses/action-pause.ts'
 import type { Engine } from '../store/engine.ts'
+import { recordRestore } from '../store/epochs/ancestry.ts'
 import { encodeRecord } from '../store/metadata.ts'
 import { RECORD } from '../store/records.ts'
 import type { Store } from '../store/store.ts'
 import { markRestored } from '../sync/retention/recovery/restore.ts'
 import { markUnseen } from '../server/devices/records.ts'
 import { StoreKeys } from '../server/recovery/keys.ts'
-import { Restores } from '../store/epochs/restores.ts'
 
 interface RestoredBackup {
   readonly takenMs: number
@@ -31,12 +31,14 @@ export async function prepareRecovery(
   earlier.refresh()
   // The backup's node may itself have been waiting for its operator.
   const mayReopen = end !== undefined && (earlier.cause ?? 'device') === 'device'
-  await new Restores(store).record(engine, { isWhole, mayReopen }, () =>
-    markRestored(store, takenMs),
-  )
+  // The new epoch makes peers compare their entries. The ancestry keeps what the store drops with the old one.
+  await recordRestore(store, engine, { isWhole, mayReopen }, () => markRestored(store, takenMs))
+  // A resume waits for the devices that the backup knows.
   await markUnseen(store)
   await pauseAfterRestore(store, env)
+  // What a restored test copy signs must not count at the original.
   await new StoreKeys(store, env).renew()
+  // The node's backup compares this end with its bucket. An end that came with the backup is outdated.
   const name = RECORD.restoredEnd
   await store.saveNotes([mayReopen ? encodeRecord(name, end) : { name }])
   return mayReopen

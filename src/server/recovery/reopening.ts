@@ -2,11 +2,11 @@ import { Deferred } from '../../core/deferred.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { type ActionPause, isReopening, type RestoredEnd } from '../../state/losses/action-pause.ts'
+import type { Ancestry } from '../../store/epochs/ancestry.ts'
 import { encodeRecord, readRecord } from '../../store/metadata.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { type Logger, warnOperator } from '../log.ts'
-import type { Restores } from '../../store/epochs/restores.ts'
 
 /** The longest wait for a device. Only that can show that the lost node had gone on without its bucket. */
 const FIRST_DEVICE_MS = 30_000
@@ -21,7 +21,7 @@ interface ReopeningParts {
   readonly env: Env
   readonly logger: Logger
   readonly pause: ActionPause
-  readonly restores: Restores
+  readonly restores: Ancestry
   readonly devices: KnownDevices
   readonly failed: (error: unknown) => void
 }

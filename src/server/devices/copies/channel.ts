@@ -21,6 +21,7 @@ import type {
   DeliveryItem,
   DeliveryResult,
 } from '../../../state/writes/client-write.ts'
+import { runIdOf } from '../../../store/epochs/positions.ts'
 import type { Principal } from '../../access/access.ts'
 import type { Logger } from '../../log.ts'
 import { type Decision, findPlainLoss, Offer } from './offer.ts'
@@ -30,7 +31,6 @@ import { mayReport } from './reports.ts'
 import { SealOffer, type SealParts } from './seal-offer.ts'
 import { isSeal, sealCall } from './seals.ts'
 import { readSources } from './sources.ts'
-import { runIdOf } from '../../../store/epochs/starts.ts'
 
 /** The time for which a recovery waits for a device's next page. */
 const SILENCE_MS = 60_000

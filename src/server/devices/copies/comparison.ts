@@ -16,11 +16,11 @@ import {
 import { type Copy, UNKNOWN_SEQ } from '../../../core/protocol/recovery-parser.ts'
 import { isYjsChunk } from '../../../core/yjs-chunk.ts'
 import { matches } from '../../../core/path.ts'
+import type { Fork, LastVersions } from '../../../store/epochs/ancestry.ts'
+import { areOfOneHistory } from '../../../store/epochs/positions.ts'
 import { lateWritesAt } from '../../../store/feed/late-writes.ts'
 import type { Store } from '../../../store/store.ts'
-import type { LastVersions } from '../../../store/epochs/restores.ts'
 import type { Sources } from './sources.ts'
-import { areOfOneHistory, type Fork } from '../../../store/epochs/starts.ts'
 import type { SupersededVersions } from './superseded.ts'
 
 /** The result for a copy that the node needs. */

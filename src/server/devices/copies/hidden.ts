@@ -11,9 +11,9 @@ import {
 import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import { listHiddenFrom, omitHidden } from '../../../state/rules/hidden-fields.ts'
 import { restoreOmitted } from '../../../state/writes/hidden-values.ts'
+import type { Fork } from '../../../store/epochs/ancestry.ts'
 import type { Principal } from '../../access/access.ts'
 import type { Lack } from './comparison.ts'
-import type { Fork } from '../../../store/epochs/starts.ts'
 
 const OTHER_VALUES =
   "the node's entry is from a copy without hidden fields, and this one has other values of them"

@@ -24,6 +24,8 @@ import type { WriteTime } from '../../../state/losses/task-repeats.ts'
 import { FROM_OUTBOX, RECOVERED, STORES_CALL } from '../../../state/writes/checks.ts'
 import type { ClientWrite, DeliveryItem } from '../../../state/writes/client-write.ts'
 import { mayRead, WriteGuard } from '../../../state/writes/guard.ts'
+import type { Ancestry, Fork, LastVersions } from '../../../store/epochs/ancestry.ts'
+import { runIdOf } from '../../../store/epochs/positions.ts'
 import type { Store } from '../../../store/store.ts'
 import { assertMayTry, mayConditionally, type Principal } from '../../access/access.ts'
 import { writerIn } from '../../access/policy.ts'
@@ -32,9 +34,7 @@ import { type Lack, lackOf } from './comparison.ts'
 import { PartialCopy } from './hidden.ts'
 import type { ListedCopies } from './listed.ts'
 import { mayReport } from './reports.ts'
-import type { LastVersions } from '../../../store/epochs/restores.ts'
 import { addSource, type Sources } from './sources.ts'
-import { type Fork, runIdOf, type Starts } from '../../../store/epochs/starts.ts'
 import type { SupersededVersions } from './superseded.ts'
 import { trustedWriter } from './trust.ts'
 
@@ -56,7 +56,7 @@ export interface OfferParts {
   readonly state: State
   readonly store: Store
   readonly env: Env
-  readonly starts: Starts
+  readonly starts: Ancestry
   readonly pause: ActionPause
   readonly listed: ListedCopies
   readonly superseded: SupersededVersions
@@ -67,7 +67,7 @@ export function findPlainLoss(
   { starts, pause }: OfferParts,
   run: string,
 ): LastVersions | undefined {
-  return pause.losses.hasLostRun(run) ? undefined : starts.restores.findReopened(run)
+  return pause.losses.hasLostRun(run) ? undefined : starts.findReopened(run)
 }
 
 /** The node's knowledge of the run that a page of copies is from. */

@@ -13,6 +13,8 @@ import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { NodePosition } from '../../../core/protocol/recovery.ts'
 import { serial } from '../../../core/serial.ts'
 import type { ClientWrite } from '../../../state/writes/client-write.ts'
+import { Ancestry } from '../../../store/epochs/ancestry.ts'
+import { runIdOf } from '../../../store/epochs/positions.ts'
 import type { Principal } from '../../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
 import { StoreKeys } from '../../recovery/keys.ts'
@@ -21,7 +23,6 @@ import { type Decision, findPlainLoss } from './offer.ts'
 import { type AwaitedCopies, pauseToReport } from '../../recovery/paused-actions.ts'
 import { type KnownDevices, Reopening } from '../../recovery/reopening.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
-import { runIdOf, Starts } from '../../../store/epochs/starts.ts'
 import { SupersededVersions } from './superseded.ts'
 import { awaitUploads, type Upload } from './uploads.ts'
 import { Witnesses } from '../../recovery/witnesses.ts'
@@ -74,12 +75,12 @@ export class DeviceRecovery {
     isAlone: () => boolean,
   ) {
     const { store, env, failed } = parts
-    const starts = new Starts(store, failed)
+    const starts = new Ancestry(store, failed)
     const reports = new DeviceReports(store, failed)
     const keys = new StoreKeys(store, env)
     const pause = parts.state.parts.pause!
     this.witnesses = new Witnesses(store, keys, pause, failed)
-    this.reopening = new Reopening({ ...parts, pause, devices, restores: starts.restores })
+    this.reopening = new Reopening({ ...parts, pause, devices, restores: starts })
     this.#parts = {
       ...parts,
       keys,
@@ -99,7 +100,7 @@ export class DeviceRecovery {
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
       if (!store.available) return
       try {
-        if (!this.#hasStarts) await starts.load()
+        if (!this.#hasStarts) starts.load()
         this.#hasStarts = true
         await reports.load()
         await pause.losses.save()

@@ -2,11 +2,11 @@ import { pack, unpack } from '../../../core/codec.ts'
 import type { Diagnosis } from '../../../core/fleet/findings.ts'
 import { counted, countOf, listed } from '../../../core/fleet/format.ts'
 import { serial } from '../../../core/serial.ts'
+import { isEarlierBranch, type Lineage, runIdOf } from '../../../store/epochs/positions.ts'
 import { encodeRecord, readRecord, RecordTable } from '../../../store/metadata.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { EVERYONE, type Principal } from '../../access/access.ts'
-import { isEarlierBranch, type Lineage, runIdOf } from '../../../store/epochs/starts.ts'
 
 /** A device beyond these limits keeps its copies, and reports again after each recovery. */
 const MAX_REPORTS_OF_USER = 1000
