@@ -21,7 +21,7 @@ interface ReopeningParts {
   readonly env: Env
   readonly logger: Logger
   readonly pause: ActionPause
-  readonly restores: Ancestry
+  readonly ancestry: Ancestry
   readonly devices: KnownDevices
   readonly failed: (error: unknown) => void
 }
@@ -61,12 +61,12 @@ export class Reopening {
 
   /** Ends the pause of the restore, since the bucket still ends where that did. */
   confirm(): Promise<void> {
-    const { store, logger, restores, devices } = this.#parts
+    const { store, logger, ancestry, devices } = this.#parts
     return this.#inOrder(async () => {
       const { end } = this
       if (end === undefined) return
       const awaitsDevice = (await devices.read()).devices.length > 0 && !this.#hasWaited
-      await restores.markReopened([
+      await ancestry.markReopened([
         { name: RECORD.actionsPausedAt },
         { name: RECORD.restoredEnd },
         awaitsDevice ? encodeRecord(RECORD.awaitsDevice, true) : { name: RECORD.awaitsDevice },
@@ -90,9 +90,9 @@ export class Reopening {
 
   /** Call it once the node has heard the decisions that a device has seen in these runs of the store. */
   hearDevice(runs: readonly string[]): void {
-    const { pause, restores } = this.#parts
+    const { pause, ancestry } = this.#parts
     // A device that was away during the last run has seen none of its decisions.
-    if (!this.#hasWaited && isReopening(pause.cause) && runs.some((run) => restores.isLastRun(run)))
+    if (!this.#hasWaited && isReopening(pause.cause) && runs.some((run) => ancestry.isLastRun(run)))
       this.#endWait()
     this.#endHolding()
   }

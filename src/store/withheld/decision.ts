@@ -18,7 +18,7 @@ export function decide<F, O>(rules: Rules<F, O>, facts: F): O {
  * - `ignore`: do nothing.
  * - `delete`: delete it on all nodes, by a tombstone with its own timestamp.
  */
-export type Decision = 'merge' | 'withhold' | 'protect' | 'ignore' | 'delete'
+export type Treatment = 'merge' | 'withhold' | 'protect' | 'ignore' | 'delete'
 
 export interface CommitFacts {
   readonly replacesEvicted?: boolean
@@ -28,7 +28,7 @@ export interface CommitFacts {
   readonly suspicion?: Suspicion
 }
 
-export const COMMIT_RULES: Rules<CommitFacts, Decision> = [
+export const COMMIT_RULES: Rules<CommitFacts, Treatment> = [
   // The version would replace an entry that its sender has evicted.
   [(facts) => facts.replacesEvicted, 'protect'],
   // This version or a newer one is withheld, and it comes again from the same peer or by a repair.

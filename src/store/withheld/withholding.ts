@@ -4,7 +4,7 @@ import type { EngineOp } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { withheldKey } from '../layout.ts'
 import type { MergeSource, Withheld } from '../store.ts'
-import { COMMIT_RULES, decide, type Decision } from './decision.ts'
+import { COMMIT_RULES, decide, type Treatment } from './decision.ts'
 import { replacesEvicted } from './evicted.ts'
 import { withheldOp } from './withheld.ts'
 
@@ -34,7 +34,7 @@ export function decideInCommit(
   { entry, stored, source }: Offer,
   context: WithholdingContext,
   horizon: (path: string) => bigint,
-): Decision {
+): Treatment {
   const { peer, doubted, deleted, repair } = source
   const { path } = entry
   const kept = context.withheld(path)

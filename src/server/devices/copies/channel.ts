@@ -24,7 +24,7 @@ import type {
 import { runIdOf } from '../../../store/epochs/positions.ts'
 import type { Principal } from '../../access/access.ts'
 import type { Logger } from '../../log.ts'
-import { type Decision, findPlainLoss, Offer } from './offer.ts'
+import { findPlainLoss, Offer, type RecoveryChoice } from './offer.ts'
 import { PendingEdits } from './pending-edits.ts'
 import type { Reopening } from '../../recovery/reopening.ts'
 import { mayReport } from './reports.ts'
@@ -79,7 +79,7 @@ export class DeviceChannel {
   #foreign = 0
   /** The files to ask for in the answer to the next report. */
   #awaitedFiles: string[] = []
-  #asked: { ticket: string; decision: Decision; resolve(isComplete: boolean): void } | undefined
+  #asked: { ticket: string; choice: RecoveryChoice; resolve(isComplete: boolean): void } | undefined
   #cancelTimeout: (() => void) | undefined
   readonly #askInOrder = serial()
   /** True once the node has asked for the copies that the device's calls may build on. */
@@ -102,13 +102,13 @@ export class DeviceChannel {
 
   /** Tells the device of a changed position. Call it before each message, which may show data of that position. */
   sendPosition(): void {
-    const [{ starts }, id, sent] = [this.#parts, this.#subscription, this.#sent]
+    const [{ ancestry }, id, sent] = [this.#parts, this.#subscription, this.#sent]
     if (id === undefined || sent === undefined) return
-    const position = { ...starts.position, decided: this.#parts.witnesses.decided }
+    const position = { ...ancestry.position, decided: this.#parts.witnesses.decided }
     const isSameRun = position.run === sent.run && position.seq >= sent.seq
     if (isSameRun && position.seq === sent.seq && position.decided === sent.decided) return
     // A shared store can go back while its sockets stay open.
-    if (!isSameRun && !starts.knows(sent)) return this.#socket.restart()
+    if (!isSameRun && !ancestry.knows(sent)) return this.#socket.restart()
     this.#sent = position
     this.#socket.send(id, positionNotice(position, sent))
   }
@@ -121,11 +121,11 @@ export class DeviceChannel {
     items: readonly DeliveryItem[],
     results: readonly DeliveryResult[],
   ) => {
-    const { superseded, onSuperseded, failed, keys, starts } = this.#parts
+    const { superseded, onSuperseded, failed, keys, ancestry } = this.#parts
     try {
       for (const write of items.flat())
         if (write.decided && write.sentAt)
-          write.seal = sealCall(keys, write.decided, starts.position)
+          write.seal = sealCall(keys, write.decided, ancestry.position)
       const versions = await this.#edits.take(items, results)
       if (versions.length === 0) return
       await superseded.add(versions)
@@ -148,11 +148,11 @@ export class DeviceChannel {
   }
 
   /** Applies a decision to all copies of the device. Resolves to false if the device has not sent them all. */
-  ask(decision: Decision): Promise<boolean> {
+  ask(choice: RecoveryChoice): Promise<boolean> {
     return this.#askInOrder(() => {
       if (!this.#parts.channels.has(this)) return false
       const { promise, resolve } = Promise.withResolvers<boolean>()
-      this.#asked = { ticket: randomId(this.#parts.env), decision, resolve }
+      this.#asked = { ticket: randomId(this.#parts.env), choice, resolve }
       this.#awaitPage()
       this.prompt(this.#asked.ticket)
       return promise
@@ -193,7 +193,7 @@ export class DeviceChannel {
   }
 
   async #subscribe({ id, data }: Request): Promise<string> {
-    const { store, starts, reports, witnesses } = this.#parts
+    const { store, ancestry, reports, witnesses } = this.#parts
     const { device, positions } = subscriptionIn(data)
     const isFirst = this.#subscription === undefined
     this.#subscription = id
@@ -202,45 +202,48 @@ export class DeviceChannel {
     if (this.#sent) {
       // A second subscription begins at the greeting's position too.
       this.#sent = this.#socket.position
-      if (this.#mayReport) starts.save()
+      if (this.#mayReport) ancestry.save()
     }
     // The device may come from another server of the store, which was ahead of this one.
-    if (!positions.every((position) => starts.knows(position))) await store.catchUp?.()
+    if (!positions.every((position) => ancestry.knows(position))) await store.catchUp?.()
     for (const { run, decided } of positions)
       await witnesses.hear(decided, { isBelieved: () => this.#isBelievedUnsigned(run) })
     if (this.#mayReport) this.#parts.reopening.hearDevice(positions.map(({ run }) => runIdOf(run)))
     const hasCopies = reports.byDevice.has(this.device)
     // A backup may have an entry of this device, but not the file that followed it.
-    if (isFirst && (starts.isRestored || !positions.every((position) => starts.knows(position))))
+    if (
+      isFirst &&
+      (ancestry.isRestored || !positions.every((position) => ancestry.knows(position)))
+    )
       this.#awaitedFiles = await this.#listAwaitedFiles()
     if (hasCopies || this.#awaitedFiles.length > 0) this.prompt()
     // A device with copies must hear of each restore, or an outdated token file would count as a revocation.
     const known = positions.map(
-      (each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each)),
+      (each) => ancestry.knows(each) || (!hasCopies && ancestry.isInBackup(each)),
     )
     this.isComparing &&= known.includes(false)
     return JSON.stringify(known)
   }
 
   async #offer({ data, version }: Request): Promise<string> {
-    const { store, starts } = this.#parts
+    const { store, ancestry } = this.#parts
     const { run, copies, isBrief } = offerIn(data)
     if (this.#mayReport) this.#edits.note(copies)
-    const decision = this.#asked?.ticket === version ? this.#asked?.decision : undefined
+    const choice = this.#asked?.ticket === version ? this.#asked?.choice : undefined
     // A device first ends the offer that it has begun, which can take minutes.
     if (this.#asked) this.#awaitPage()
     if (this.#parts.reports.isDropped(run)) return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')
     const isReported = report?.runs.includes(runIdOf(run)) === true
     // Seals go first, since the device's own copies of their entries would need --trust.
-    const ofOperator = decision?.isBeforeCall ? undefined : decision
+    const ofOperator = choice?.isBeforeCall ? undefined : choice
     const seals = new SealOffer(this.#parts, this.#socket.principal, isReported, ofOperator)
     const answered = new Map<Copy, CopyAnswer>()
     for (const seal of copies.filter(isSeal)) answered.set(seal, await seals.answer(seal))
-    const isForeign = await starts.isForeign(run)
+    const isForeign = await ancestry.isForeign(run)
     const sources = readSources(store)
     const offered = { run, isReported, isForeign, sources }
-    const offer = new Offer(this.#parts, this.#socket.principal, offered, decision)
+    const offer = new Offer(this.#parts, this.#socket.principal, offered, choice)
     const ofPlain = await offer.answer(copies.filter((copy) => !answered.has(copy)))
     const answers = copies.map((copy) => answered.get(copy) ?? ofPlain.shift()!)
     if (!isBrief) this.#conflicts += offer.conflicts + seals.conflicts
@@ -300,12 +303,12 @@ export class DeviceChannel {
    * paused anyway, or that may have begun empty in place of the device's.
    */
   async #isBelievedUnsigned(run: string): Promise<boolean> {
-    const { starts, keys, pause } = this.#parts
-    if (!this.#socket.principal.isInTokenFile || (await starts.isForeign(run))) return false
+    const { ancestry, keys, pause } = this.#parts
+    if (!this.#socket.principal.isInTokenFile || (await ancestry.isForeign(run))) return false
     pause.refresh()
     if (pause.cause === 'restore' || pause.cause === 'loss') return true
     // A restored test copy shares starts with this store.
-    return keys.isNewStore && !starts.forkOf(run).isRelated
+    return keys.isNewStore && !ancestry.forkOf(run).isRelated
   }
 
   get #mayReport(): boolean {

@@ -56,7 +56,7 @@ export interface OfferParts {
   readonly state: State
   readonly store: Store
   readonly env: Env
-  readonly starts: Ancestry
+  readonly ancestry: Ancestry
   readonly pause: ActionPause
   readonly listed: ListedCopies
   readonly superseded: SupersededVersions
@@ -64,10 +64,10 @@ export interface OfferParts {
 
 /** Returns undefined unless the node has reopened after this run of its store, and no witness has shown a lost decision. */
 export function findPlainLoss(
-  { starts, pause }: OfferParts,
+  { ancestry, pause }: OfferParts,
   run: string,
 ): LastVersions | undefined {
-  return pause.losses.hasLostRun(run) ? undefined : starts.findReopened(run)
+  return pause.losses.hasLostRun(run) ? undefined : ancestry.findReopened(run)
 }
 
 /** The node's knowledge of the run that a page of copies is from. */
@@ -81,7 +81,7 @@ export interface OfferedRun {
 }
 
 /** What an operator, or the node itself, has asked of one device's copies. */
-export interface Decision {
+export interface RecoveryChoice {
   readonly dryRun: boolean
   readonly drop: boolean
   readonly dismiss: boolean
@@ -123,20 +123,20 @@ export class Offer {
   readonly #fork: Fork
   readonly #writer: Principal
   readonly #offered: OfferedRun
-  readonly #decision: Decision | undefined
+  readonly #choice: RecoveryChoice | undefined
   /** Set if the copies have only the work of plain writes. */
   readonly #plainLoss: LastVersions | undefined
   readonly #answers = new Map<Copy, CopyAnswer>()
 
-  constructor(parts: OfferParts, user: Principal, offered: OfferedRun, decision?: Decision) {
+  constructor(parts: OfferParts, user: Principal, offered: OfferedRun, choice?: RecoveryChoice) {
     this.#parts = parts
     this.#user = user
-    this.#fork = parts.starts.forkOf(offered.run)
+    this.#fork = parts.ancestry.forkOf(offered.run)
     this.#offered = offered
-    const trustedBy = this.#isSealed ? undefined : decision?.trustedBy
+    const trustedBy = this.#isSealed ? undefined : choice?.trustedBy
     this.#writer = trustedBy ? trustedWriter(trustedBy, user) : user
     this.#plainLoss = findPlainLoss(parts, runIdOf(offered.run))
-    this.#decision = decision?.isBeforeCall && !this.#plainLoss ? undefined : decision
+    this.#choice = choice?.isBeforeCall && !this.#plainLoss ? undefined : choice
   }
 
   get #isSealed(): boolean {
@@ -167,10 +167,10 @@ export class Offer {
 
   /** The answer must reveal no more than a read by the device's user would. */
   async #compare(copy: Copy): Promise<CopyAnswer | Needed> {
-    const [{ state, store, env, superseded }, user, decision] = [
+    const [{ state, store, env, superseded }, user, choice] = [
       this.#parts,
       this.#user,
-      this.#decision,
+      this.#choice,
     ]
     const { path, created, stamp, data } = copy
     const isPermitted = data
@@ -183,8 +183,8 @@ export class Offer {
     const isFiltered = !isSealed && state.parts.rules.reader(path) !== undefined
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
     if (mayBeHidden && data === null) return 'release'
-    const isOfOperator = decision !== undefined && !decision.isBeforeCall
-    if (mayBeHidden && !isOfOperator) return { copy, obstacle: decision && UNREADABLE }
+    const isOfOperator = choice !== undefined && !choice.isBeforeCall
+    if (mayBeHidden && !isOfOperator) return { copy, obstacle: choice && UNREADABLE }
 
     const stored = await store.placed(path)
     const entry = stored?.entry.data ? stored.entry : undefined
@@ -214,11 +214,11 @@ export class Offer {
     const mayDiffer = stored ? stored.seq > this.#fork.seq : data !== null
     if (!lack) return mayDiffer ? 'reread' : 'release'
     const obstacle = [
-      this.#offered.isForeign && !decision?.foreign && FOREIGN,
+      this.#offered.isForeign && !choice?.foreign && FOREIGN,
       isFiltered && 'a read filter may have changed the copy',
       data === undefined && 'the copy is too large to send',
       refusal,
-      data && actions.at(path) && !decision?.trustedBy && CALL,
+      data && actions.at(path) && !choice?.trustedBy && CALL,
       // Additions that arrive until then would be dated after it, though it may include them.
       stamp > store.time() && "the copy is dated after the node's time; try again later",
     ].find((each) => typeof each === 'string')
@@ -241,18 +241,18 @@ export class Offer {
    * @throws the refusal of that write
    */
   async #try({ path, data, isRaw }: Copy, partial?: PartialCopy): Promise<string | undefined> {
-    const [{ state }, decision] = [this.#parts, this.#decision]
-    if (!decision || decision.drop || !data || this.#isSealed) return undefined
+    const [{ state }, choice] = [this.#parts, this.#choice]
+    if (!choice || choice.drop || !data || this.#isSealed) return undefined
     const by = writerIn({ principal: this.#writer })
     const request = { op: 'set', path, data, by, [FROM_OUTBOX]: true, [STORES_CALL]: true } as const
     // A filter may trust the copies of a recovery, since an operator looks at those. Here the user alone has chosen them.
-    if (decision.isBeforeCall && !isRaw) {
+    if (choice.isBeforeCall && !isRaw) {
       const stored = (await state.tryAll([request]))[0]!.data ?? 'null'
       const own = partial?.omitKept(stored) ?? stored
       return isSame(data, own, own) ? undefined : stored
     }
     const mayConflict = !isRaw && state.parts.rules.filtersWrites(path)
-    if (!mayConflict && !decision.dryRun && !decision.dismiss) return undefined
+    if (!mayConflict && !choice.dryRun && !choice.dismiss) return undefined
     let filtered: string | undefined
     const recovery = isRaw ? undefined : { onChanged: (text: string) => (filtered = text) }
     await state.tryAll([{ ...request, [RECOVERED]: recovery }])
@@ -264,7 +264,7 @@ export class Offer {
     if (copy.wasReadable) this.revoked++
     // No operator hears of an anonymous visitor's copies.
     if (copy.wasReadable || !mayReport(this.#user)) return 'reread'
-    return this.#decision ? { copy, obstacle: UNREADABLE } : 'unreadable'
+    return this.#choice ? { copy, obstacle: UNREADABLE } : 'unreadable'
   }
 
   #refusalOf({ path, data }: Copy, entry: Entry | undefined): string | undefined {
@@ -290,15 +290,15 @@ export class Offer {
   /** Returns true if the copy is to be written now. */
   #decide(needed: Needed): boolean {
     const { copy, entry, conflict, obstacle, needsTrust } = needed
-    const { drop, dismiss, overwrite, trustedBy, deferRaw, dryRun = true } = this.#decision ?? {}
+    const { drop, dismiss, overwrite, trustedBy, deferRaw, dryRun = true } = this.#choice ?? {}
     const mayOverwrite = overwrite && needed.overwrite !== 'keep' && (!needed.filtered || trustedBy)
     const listing = this.#parts.listed.get(copy)
-    const isConflict = conflict ?? (!this.#decision && listing?.isFilterConflict)
+    const isConflict = conflict ?? (!this.#choice && listing?.isFilterConflict)
     const isDismissed = dismiss && (conflict ?? obstacle) && (dryRun || listing?.isShown)
     if (isConflict && !obstacle && (dryRun || !(mayOverwrite || isDismissed))) this.conflicts++
-    if (!this.#decision) return false
+    if (!this.#choice) return false
     // The copy of a counter would overrule the older additions of absent devices.
-    if (this.#decision.isBeforeCall)
+    if (this.#choice.isBeforeCall)
       return !obstacle && !conflict && !(entry && counterKeys(versionIn(entry)).length > 0)
     if (drop || isDismissed) {
       this.#list('dropped', needed)
@@ -322,7 +322,7 @@ export class Offer {
 
   /** Writes the copies of one form. Resolves to those that must be compared again. */
   async #write(all: readonly Needed[], form: Recovered['form']): Promise<Copy[]> {
-    const { state, store, env, starts } = this.#parts
+    const { state, store, env, ancestry } = this.#parts
     const due = all.filter((needed) => this.#formOf(needed) === form)
     if (due.length === 0) return []
     const seq = Math.max(...due.map(({ copy }) => copy.position.seq))
@@ -332,7 +332,7 @@ export class Offer {
     const isRedated = form === 'redated'
     const isSealed = this.#isSealed
     due.sort((a, b) => compare(timestampFor(a), timestampFor(b)))
-    const isCharged = this.#decision!.isBeforeCall
+    const isCharged = this.#choice!.isBeforeCall
     const writes = due.map((needed): DeliveryItem => {
       const { path, data, created, stamp, isRaw } = needed.copy
       const over = needed.entry && timestampOf(needed.entry)
@@ -354,7 +354,7 @@ export class Offer {
         { ...write, kind: 'add', data: needed.amounts, stamp: write.stamp + 1n, recovered },
       ]
     })
-    const source = { form, from: this.#fork.from, into: starts.current.id }
+    const source = { form, from: this.#fork.from, into: ancestry.current.id }
     const results = await state
       .deliver(recoveringClient(source, randomId(env)), writes)
       .catch((error: unknown) => {
@@ -394,12 +394,12 @@ export class Offer {
     if (needed.isIncomplete) this.#list('incomplete', { copy })
     const isMissing = (file: string) => copy.lacks.includes(file) && !entry?.data!.includes(file)
     if (filesIn(copy.data).some(isMissing)) this.#list('no file', { copy })
-    else if (filesIn(copy.data).length > 0 && !this.#decision!.dryRun) {
+    else if (filesIn(copy.data).length > 0 && !this.#choice!.dryRun) {
       const [user, { path }] = [this.#writer, copy]
       // These files were paid for when they were first sent, perhaps by another user.
-      if (!this.#decision!.isBeforeCall)
+      if (!this.#choice!.isBeforeCall)
         this.#parts.state.parts.quota?.allowanceOf(this.#user)?.waive(filesIn(copy.data))
-      this.#decision!.expectFiles(
+      this.#choice!.expectFiles(
         path,
         user.may('write', path) || mayConditionally(user, 'write', path),
       )
@@ -410,7 +410,7 @@ export class Offer {
     outcome: CopyChange['outcome'],
     { copy, entry, conflict, obstacle, needsTrust, filtered, amounts }: Needed,
   ): void {
-    if (this.#decision!.isBeforeCall && obstacle) return
+    if (this.#choice!.isBeforeCall && obstacle) return
     const showsValues = conflict !== undefined || needsTrust
     const values = showsValues
       ? {
@@ -420,7 +420,7 @@ export class Offer {
           ...(amounts && copy.data && { sum: shown(applyAddition(copy.data, amounts)) }),
         }
       : undefined
-    this.#decision!.list({ outcome, path: copy.path, why: obstacle ?? conflict, values }, copy)
+    this.#choice!.list({ outcome, path: copy.path, why: obstacle ?? conflict, values }, copy)
   }
 }
 

@@ -19,7 +19,7 @@ import type { Principal } from '../../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
 import { StoreKeys } from '../../recovery/keys.ts'
 import { ListedCopies } from './listed.ts'
-import { type Decision, findPlainLoss } from './offer.ts'
+import { findPlainLoss, type RecoveryChoice } from './offer.ts'
 import { type AwaitedCopies, pauseToReport } from '../../recovery/paused-actions.ts'
 import { type KnownDevices, Reopening } from '../../recovery/reopening.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
@@ -45,7 +45,7 @@ interface ListedDevices extends KnownDevices {
 }
 
 export interface DeviceRecoveryRequest extends Pick<
-  Decision,
+  RecoveryChoice,
   'dryRun' | 'drop' | 'dismiss' | 'overwrite' | 'foreign'
 > {
   readonly by: Principal
@@ -55,7 +55,7 @@ export interface DeviceRecoveryRequest extends Pick<
   readonly except: readonly string[]
 }
 
-type Round = DeviceRecoveryRequest & Pick<Decision, 'deferRaw'>
+type Round = DeviceRecoveryRequest & Pick<RecoveryChoice, 'deferRaw'>
 
 /** Gets the entries that a lone node has lost back from its devices. `README.md` has the rules. */
 export class DeviceRecovery {
@@ -75,19 +75,19 @@ export class DeviceRecovery {
     isAlone: () => boolean,
   ) {
     const { store, env, failed } = parts
-    const starts = new Ancestry(store, failed)
+    const ancestry = new Ancestry(store, failed)
     const reports = new DeviceReports(store, failed)
     const keys = new StoreKeys(store, env)
     const pause = parts.state.parts.pause!
     this.witnesses = new Witnesses(store, keys, pause, failed)
-    this.reopening = new Reopening({ ...parts, pause, devices, restores: starts })
+    this.reopening = new Reopening({ ...parts, pause, devices, ancestry })
     this.#parts = {
       ...parts,
       keys,
       pause,
       witnesses: this.witnesses,
       reopening: this.reopening,
-      starts,
+      ancestry,
       reports,
       channels: new Set(),
       listed: new ListedCopies(env.hash),
@@ -100,12 +100,12 @@ export class DeviceRecovery {
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
       if (!store.available) return
       try {
-        if (!this.#hasStarts) starts.load()
+        if (!this.#hasStarts) ancestry.load()
         this.#hasStarts = true
         await reports.load()
         await pause.losses.save()
         pause.refresh()
-        if (devices.unseen || (isFirst && starts.isRestored)) await devices.read()
+        if (devices.unseen || (isFirst && ancestry.isRestored)) await devices.read()
         isFirst = false
         if (store.durable) await keys.makeFirst()
         // Only a shared store has other writers.
@@ -128,8 +128,8 @@ export class DeviceRecovery {
   }
 
   get position(): NodePosition {
-    const { starts, witnesses } = this.#parts
-    return { ...starts.position, decided: witnesses.decided }
+    const { ancestry, witnesses } = this.#parts
+    return { ...ancestry.position, decided: witnesses.decided }
   }
 
   get unseen(): UnseenDevices | undefined {
@@ -140,7 +140,7 @@ export class DeviceRecovery {
   /** Call it before entries with timestamps of their own are imported. */
   recordImport(): void {
     // Saving before the earlier starts are loaded would replace them.
-    if (this.#hasStarts) this.#parts.starts.recordImport()
+    if (this.#hasStarts) this.#parts.ancestry.recordImport()
   }
 
   open(socket: DeviceSocket): DeviceChannel {
@@ -152,10 +152,10 @@ export class DeviceRecovery {
    * for a node that is durable and alone.
    */
   readonly protect = (writes: readonly ClientWrite[]): void => {
-    const { starts, reports, pause } = this.#parts
-    const { id, atMs } = starts.current
+    const { ancestry, reports, pause } = this.#parts
+    const { id, atMs } = ancestry.current
     const mayBeLost = (sent: NodePosition) =>
-      !starts.hasCallsOf(sent) || pause.losses.hasLostRun(runIdOf(sent.run))
+      !ancestry.hasCallsOf(sent) || pause.losses.hasLostRun(runIdOf(sent.run))
     for (const write of writes) {
       if (write.sentAt?.some(mayBeLost)) write.isInDoubt = true
       if (write.kind === 'add') write.needsEntry = reports.byDevice.size > 0
@@ -192,7 +192,7 @@ export class DeviceRecovery {
   }
 
   async #recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
-    const { state, store, starts, reports, channels, listed, pause } = this.#parts
+    const { state, store, ancestry, reports, channels, listed, pause } = this.#parts
     const hasActions = state.parts.rules.actions.all.length > 0
     const { dryRun, drop, dismiss, except } = request
     if (!drop && !this.#isAlone()) {
@@ -257,7 +257,7 @@ export class DeviceRecovery {
         result.asked.push(device)
       else result.absent.push({ device, user, count })
     }
-    if (drop && !dryRun) await reports.drop(left, starts.lineage)
+    if (drop && !dryRun) await reports.drop(left, ancestry.lineage)
     // Other tabs of these devices still count the copies.
     if (!dryRun && (drop || result.changes.length > 0))
       for (const channel of channels) if (!reports.byDevice.has(channel.device!)) channel.prompt()
@@ -303,7 +303,7 @@ export class DeviceRecovery {
   ): Promise<boolean> {
     const { channels } = this.#parts
     const isConnected = () => [...channels].some((channel) => channel.device === device)
-    const decision: Decision = {
+    const choice: RecoveryChoice = {
       ...request,
       trustedBy: request.trust.includes(user) ? request.by : undefined,
       list: (change, copy) => list({ ...change, user }, copy),
@@ -311,7 +311,7 @@ export class DeviceRecovery {
         uploads.push({ path, user, mayArrive: () => maySend && isConnected() }),
     }
     for (const channel of [...channels].reverse())
-      if (channel.device === device && channels.has(channel) && (await channel.ask(decision)))
+      if (channel.device === device && channels.has(channel) && (await channel.ask(choice)))
         return true
     return false
   }

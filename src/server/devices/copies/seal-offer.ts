@@ -3,7 +3,7 @@ import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { CopyAnswer } from '../../../core/protocol/recovery.ts'
 import type { Principal } from '../../access/access.ts'
 import type { StoreKeys } from '../../recovery/keys.ts'
-import { type Decision, Offer, type OfferParts } from './offer.ts'
+import { Offer, type OfferParts, type RecoveryChoice } from './offer.ts'
 import { type DeviceReports, mayReport } from './reports.ts'
 import { type OpenedSeal, openSeal } from './seals.ts'
 import { readSources } from './sources.ts'
@@ -30,13 +30,13 @@ export class SealOffer {
   readonly #parts: SealParts
   readonly #user: Principal
   readonly #isReported: boolean
-  readonly #decision: Decision | undefined
+  readonly #choice: RecoveryChoice | undefined
 
-  constructor(parts: SealParts, user: Principal, isReported: boolean, decision?: Decision) {
+  constructor(parts: SealParts, user: Principal, isReported: boolean, choice?: RecoveryChoice) {
     this.#parts = parts
     this.#user = user
     this.#isReported = isReported
-    this.#decision = decision
+    this.#choice = choice
   }
 
   async answer(seal: Copy): Promise<CopyAnswer> {
@@ -54,10 +54,10 @@ export class SealOffer {
 
   /** The node has written these entries itself, so they need no permission of the device's user. */
   async #offerEntries(call: string, { position, copies }: OpenedSeal): Promise<CopyAnswer> {
-    const asked = this.#decision
+    const asked = this.#choice
     const writer = sealWriter(this.#user)
     let isDropped = false
-    const decision: Decision | undefined = asked && {
+    const choice: RecoveryChoice | undefined = asked && {
       ...asked,
       trustedBy: writer,
       list: (change, copy) => {
@@ -76,7 +76,7 @@ export class SealOffer {
         sealedAt: copies.reduce((last, { stamp }) => (stamp > last ? stamp : last), 0n),
         sources: readSources(this.#parts.store),
       },
-      decision,
+      choice,
     )
     const answers = await offer.answer(copies)
     if (asked && !asked.dryRun && !asked.drop && !asked.dismiss)
@@ -103,7 +103,7 @@ export class SealOffer {
   #answerUnopened(seal: Copy): CopyAnswer {
     // No operator hears of an anonymous visitor's copies.
     if (!mayReport(this.#user)) return 'reread'
-    const asked = this.#decision
+    const asked = this.#choice
     if (asked === undefined) return 'keep'
     const isShown = asked.dryRun || this.#parts.listed.get(seal)?.isShown
     const isDropped = asked.drop || (asked.dismiss && isShown)
