@@ -22,6 +22,7 @@ import type { RecoveryFiles } from './devices/copies/uploads.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { TimeBudget } from './http/budget.ts'
 import type { Links } from './links/links.ts'
+import type { Recovery } from './recovery/recovery.ts'
 import type { JoinRoom } from './sockets/room-channel.ts'
 import type { SocketOperation } from './sockets/live.ts'
 import type { Operation } from './operation.ts'
@@ -145,6 +146,7 @@ export interface NodeParts {
   readonly node: FeatureNode
   readonly app: FastifyInstance
   readonly links: Links
+  readonly recovery: Recovery
   readonly devices: Devices
   readonly features: readonly BuiltInFeature[]
   /** All features of the node, both built-in and added by the application. More may be added until it listens. */

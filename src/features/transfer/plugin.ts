@@ -91,7 +91,7 @@ export const transfer: Plugin = {
           isTask: (path) => state.text.parts.rules.tasks.has(path),
           merge(entries, by) {
             const merge = () => {
-              parts.devices.recovery.recordImport()
+              parts.recovery.ancestry.recordImport()
               return imports.merge(entries, by)
             }
             const records = entries.filter(({ data }) => data === null).length

@@ -22,7 +22,7 @@ interface ReopeningParts {
   readonly logger: Logger
   readonly pause: ActionPause
   readonly ancestry: Ancestry
-  readonly devices: KnownDevices
+  readonly devices: () => KnownDevices
   readonly failed: (error: unknown) => void
 }
 
@@ -65,13 +65,13 @@ export class Reopening {
     return this.#inOrder(async () => {
       const { end } = this
       if (end === undefined) return
-      const awaitsDevice = (await devices.read()).devices.length > 0 && !this.#hasWaited
+      const awaitsDevice = (await devices().read()).devices.length > 0 && !this.#hasWaited
       await ancestry.markReopened([
         { name: RECORD.actionsPausedAt },
         { name: RECORD.restoredEnd },
         awaitsDevice ? encodeRecord(RECORD.awaitsDevice, true) : { name: RECORD.awaitsDevice },
       ])
-      if (end.wait === 'all') devices.markAllSeen()
+      if (end.wait === 'all') devices().markAllSeen()
       logger.info({ node: store.nodeId }, 'the restore has all decisions, so the node reopens')
       this.#refresh()
     })

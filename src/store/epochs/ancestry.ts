@@ -90,6 +90,7 @@ export class Ancestry {
   #restores: Row[] = []
   /** The text of the present run in a position. */
   #run: string | undefined
+  #isLoaded = false
   #isUsed = false
   #saving: Promise<void> | undefined
 
@@ -104,10 +105,12 @@ export class Ancestry {
     return this.#restores.length > 0
   }
 
-  /** Reads the earlier starts and the restores. Call it before the first position is given out. */
+  /** Reads the earlier starts and the restores, once. Call it before the first position is given out. */
   load(): void {
+    if (this.#isLoaded) return
     this.#restores = readRestores(this.#store)
     const stored = readRecord<Start[]>(this.#store, RECORD.starts)
+    this.#isLoaded = true
     if (stored === undefined) return
     const added = this.#starts.filter(({ id }) => stored.every((start) => start.id !== id))
     this.#isUsed = true
@@ -147,6 +150,8 @@ export class Ancestry {
 
   /** Stores that the present run imports entries, which a later run could not tell from its own old data. */
   recordImport(): void {
+    // Saving before the earlier starts are loaded would replace them.
+    if (!this.#isLoaded) return
     const { current } = this
     this.#isUsed = true
     if (current.hasImport) this.save()

@@ -5,6 +5,7 @@ import { meaningsOf } from '../../../src/core/protocol/ping-parser.ts'
 import { parseRequest } from '../../../src/core/protocol/requests-parser.ts'
 import type { Principal } from '../../../src/server/access/access.ts'
 import { Devices } from '../../../src/server/devices/devices.ts'
+import { Recovery } from '../../../src/server/recovery/recovery.ts'
 import { type Peer, Shop, type SocketRecovery } from '../../../src/sim/tills/shop.ts'
 import { SUPERVISOR } from '../../../src/sim/tills/users.ts'
 import type { World } from '../../../src/sim/world.ts'
@@ -21,11 +22,16 @@ export class BoxOffice extends Shop {
   alter = (recovery: SocketRecovery) => recovery
   /** A defect: true to run a device's calls without first taking its copies. */
   skipsCopies = false
-  #opened: { readonly state: State; readonly devices: Devices } | undefined
+  #opened:
+    { readonly state: State; readonly devices: Devices; readonly recovery: Recovery } | undefined
 
   /** Undefined until the node's present process listens. */
   get devices(): Devices | undefined {
     return this.#opened?.state === this.node.state ? this.#opened?.devices : undefined
+  }
+
+  get recovery(): Recovery | undefined {
+    return this.devices && this.#opened!.recovery
   }
 
   /** Does what a server does before it listens. */
@@ -34,17 +40,27 @@ export class BoxOffice extends Shop {
     const state = this.node.state!
     const warn = (fields: object, message: string) =>
       world.note(`${message}: ${'err' in fields ? String(fields.err) : JSON.stringify(fields)}`)
+    const logger = { info: warn, warn, error: warn }
+    const pause = state.parts.pause!
+    const recovery: Recovery = new Recovery({
+      store,
+      env,
+      logger,
+      pause,
+      devices: () => devices.list,
+    })
     const devices = new Devices({
       state,
       store,
       env,
-      logger: { info: warn, warn, error: warn },
+      logger,
+      recovery,
       isAlone: () => true,
       files: () => undefined,
     })
     await devices.recovery.refresh()
-    devices.recovery.reopening.start()
-    this.#opened = { state, devices }
+    recovery.reopening.start()
+    this.#opened = { state, devices, recovery }
   }
 
   override readableBy(user: string): string[] {

@@ -207,7 +207,7 @@ export class FireMachine {
 
   #createSender(env: Env, changes: Changes, shop: BoxOffice): Sender {
     const { store, volume, process } = this
-    const { witnesses, reopening } = shop.devices!.recovery
+    const { witnesses, reopening } = shop.recovery!
     return new Sender({
       env,
       store,

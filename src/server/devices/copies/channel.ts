@@ -102,7 +102,9 @@ export class DeviceChannel {
 
   /** Tells the device of a changed position. Call it before each message, which may show data of that position. */
   sendPosition(): void {
-    const [{ ancestry }, id, sent] = [this.#parts, this.#subscription, this.#sent]
+    const { ancestry } = this.#parts
+    const id = this.#subscription
+    const sent = this.#sent
     if (id === undefined || sent === undefined) return
     const position = { ...ancestry.position, decided: this.#parts.witnesses.decided }
     const isSameRun = position.run === sent.run && position.seq >= sent.seq
@@ -257,9 +259,13 @@ export class DeviceChannel {
     const { reports, failed } = this.#parts
     const { device, runs, ...counts } = reportIn(data)
     const { authenticated, name } = this.#socket.principal
+    this.device = this.#idOf(device)
     const report = {
-      ...{ device: (this.device = this.#idOf(device)), user: authenticated ? name : '' },
-      ...{ ...counts, conflicts: Math.min(this.#conflicts, counts.count), runs: runs.map(runIdOf) },
+      device: this.device,
+      user: authenticated ? name : '',
+      ...counts,
+      conflicts: Math.min(this.#conflicts, counts.count),
+      runs: runs.map(runIdOf),
       foreign: Math.min(this.#foreign, counts.count),
     }
     // It has an id of its own, so that the device's later reports don't replace it.

@@ -167,11 +167,9 @@ export class Offer {
 
   /** The answer must reveal no more than a read by the device's user would. */
   async #compare(copy: Copy): Promise<CopyAnswer | Needed> {
-    const [{ state, store, env, superseded }, user, choice] = [
-      this.#parts,
-      this.#user,
-      this.#choice,
-    ]
+    const { state, store, env, superseded } = this.#parts
+    const user = this.#user
+    const choice = this.#choice
     const { path, created, stamp, data } = copy
     const isPermitted = data
       ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
@@ -241,7 +239,8 @@ export class Offer {
    * @throws the refusal of that write
    */
   async #try({ path, data, isRaw }: Copy, partial?: PartialCopy): Promise<string | undefined> {
-    const [{ state }, choice] = [this.#parts, this.#choice]
+    const { state } = this.#parts
+    const choice = this.#choice
     if (!choice || choice.drop || !data || this.#isSealed) return undefined
     const by = writerIn({ principal: this.#writer })
     const request = { op: 'set', path, data, by, [FROM_OUTBOX]: true, [STORES_CALL]: true } as const
@@ -337,7 +336,10 @@ export class Offer {
       const { path, data, created, stamp, isRaw } = needed.copy
       const over = needed.entry && timestampOf(needed.entry)
       const write: ClientWrite = {
-        ...{ kind: data === null ? 'delete' : 'set', path, data: data ?? '', step: 0n },
+        kind: data === null ? 'delete' : 'set',
+        path,
+        data: data ?? '',
+        step: 0n,
         stamp: isRedated
           ? store.time() > over!
             ? store.time()
@@ -362,7 +364,8 @@ export class Offer {
         throw error
       })
     return due.flatMap((needed, at) => {
-      const [{ copy }, result] = [needed, results[at]]
+      const { copy } = needed
+      const result = results[at]
       if (result instanceof SkerryError) this.#list('skipped', { copy, obstacle: result.message })
       else if (result === 'written' || result === 'partly') {
         this.#answers.set(copy, 'reread')
@@ -395,7 +398,8 @@ export class Offer {
     const isMissing = (file: string) => copy.lacks.includes(file) && !entry?.data!.includes(file)
     if (filesIn(copy.data).some(isMissing)) this.#list('no file', { copy })
     else if (filesIn(copy.data).length > 0 && !this.#choice!.dryRun) {
-      const [user, { path }] = [this.#writer, copy]
+      const user = this.#writer
+      const { path } = copy
       // These files were paid for when they were first sent, perhaps by another user.
       if (!this.#choice!.isBeforeCall)
         this.#parts.state.parts.quota?.allowanceOf(this.#user)?.waive(filesIn(copy.data))

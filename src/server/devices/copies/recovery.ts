@@ -13,19 +13,17 @@ import type { Copy } from '../../../core/protocol/recovery-parser.ts'
 import type { NodePosition } from '../../../core/protocol/recovery.ts'
 import { serial } from '../../../core/serial.ts'
 import type { ClientWrite } from '../../../state/writes/client-write.ts'
-import { Ancestry } from '../../../store/epochs/ancestry.ts'
 import { runIdOf } from '../../../store/epochs/positions.ts'
 import type { Principal } from '../../access/access.ts'
+import type { Recovery } from '../../recovery/recovery.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
-import { StoreKeys } from '../../recovery/keys.ts'
 import { ListedCopies } from './listed.ts'
 import { findPlainLoss, type RecoveryChoice } from './offer.ts'
 import { type AwaitedCopies, pauseToReport } from '../../recovery/paused-actions.ts'
-import { type KnownDevices, Reopening } from '../../recovery/reopening.ts'
+import type { KnownDevices } from '../../recovery/reopening.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
 import { SupersededVersions } from './superseded.ts'
 import { awaitUploads, type Upload } from './uploads.ts'
-import { Witnesses } from '../../recovery/witnesses.ts'
 
 /** The interval at which a server of a shared store saves the proofs and the key that the store lacks. */
 const REFRESH_MS = 10_000
@@ -57,37 +55,32 @@ export interface DeviceRecoveryRequest extends Pick<
 
 type Round = DeviceRecoveryRequest & Pick<RecoveryChoice, 'deferRaw'>
 
-/** Gets the entries that a lone node has lost back from its devices. `README.md` has the rules. */
+/** Gets the entries that a lone node has lost back from its devices. `../../recovery/README.md` has the rules. */
 export class DeviceRecovery {
-  readonly witnesses: Witnesses
-  readonly reopening: Reopening
   readonly #parts: ChannelParts
   readonly #isAlone: () => boolean
   readonly #loading: PeriodicTask
   readonly #inOrder = serial()
   readonly #devices: ListedDevices
-  #hasStarts = false
   #cancelPrompt: CancelTimer | undefined
 
   constructor(
-    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'logger' | 'failed' | 'files'>,
+    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'logger' | 'files'>,
+    recovery: Recovery,
     devices: ListedDevices,
     isAlone: () => boolean,
   ) {
-    const { store, env, failed } = parts
-    const ancestry = new Ancestry(store, failed)
+    const { store, env } = parts
+    const { ancestry, keys, pause, witnesses, reopening, failed } = recovery
     const reports = new DeviceReports(store, failed)
-    const keys = new StoreKeys(store, env)
-    const pause = parts.state.parts.pause!
-    this.witnesses = new Witnesses(store, keys, pause, failed)
-    this.reopening = new Reopening({ ...parts, pause, devices, ancestry })
     this.#parts = {
       ...parts,
+      ancestry,
       keys,
       pause,
-      witnesses: this.witnesses,
-      reopening: this.reopening,
-      ancestry,
+      witnesses,
+      reopening,
+      failed,
       reports,
       channels: new Set(),
       listed: new ListedCopies(env.hash),
@@ -100,8 +93,7 @@ export class DeviceRecovery {
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
       if (!store.available) return
       try {
-        if (!this.#hasStarts) ancestry.load()
-        this.#hasStarts = true
+        ancestry.load()
         await reports.load()
         await pause.losses.save()
         pause.refresh()
@@ -123,7 +115,6 @@ export class DeviceRecovery {
 
   stop(): void {
     this.#cancelPrompt?.()
-    this.reopening.stop()
     void this.#loading.stop()
   }
 
@@ -135,12 +126,6 @@ export class DeviceRecovery {
   get unseen(): UnseenDevices | undefined {
     const { unseen } = this.#devices
     return unseen && this.#isAlone() ? unseen : undefined
-  }
-
-  /** Call it before entries with timestamps of their own are imported. */
-  recordImport(): void {
-    // Saving before the earlier starts are loaded would replace them.
-    if (this.#hasStarts) this.#parts.ancestry.recordImport()
   }
 
   open(socket: DeviceSocket): DeviceChannel {
@@ -202,7 +187,7 @@ export class DeviceRecovery {
     }
     await this.refresh()
     // The copies count as plain writes only once the node has reopened.
-    if (pause.cause === 'bucket') await this.reopening.awaitDecision()
+    if (pause.cause === 'bucket') await this.#parts.reopening.awaitDecision()
     const counts = Object.fromEntries(COPY_OUTCOMES.map((outcome) => [outcome, 0]))
     const result = {
       counts,
