@@ -1,8 +1,10 @@
 import * as fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { entryJson, MISSING_ENTRY_JSON } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
-import type { Frame } from '../../src/state/live/subscription.ts'
+import { ListContents } from '../../src/state/live/contents.ts'
+import { Mirror } from '../../src/state/live/mirror.ts'
+import type { Frame, Subscriber } from '../../src/state/live/subscription.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import type { Commit } from '../../src/store/store.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -438,4 +440,21 @@ async function play(script: readonly Step[]): Promise<void> {
 
 test('after random operations, a subscriber’s copy equals the server’s data', async () => {
   await fc.assert(fc.property(fc.array(steps, { maxLength: 60 }), play), { numRuns: 300 })
+})
+
+test.for([
+  ['short', 1],
+  ['long', 5],
+] as const)('a %s snapshot that fails passes its cause on', async ([, entries]) => {
+  const { state } = await opened()
+  for (let n = 0; n < entries; n++) await state.set(`box/${n}`, JSON.stringify('x'.repeat(300_000)))
+  const cause = new RangeError('Invalid string length')
+  using json = vi.spyOn(ListContents.prototype, 'json').mockImplementation(() => {
+    throw cause
+  })
+  const subscribe = (subscriber: Subscriber) => state.watch('box/*', subscriber)
+  const mirror = new Mirror('box/*', subscribe, vi.fn(), vi.fn())
+  await expect.poll(() => mirror.failure).toMatchObject({ code: 'SKERRY_WATCH_FAILED' })
+  expect(mirror.failure!.cause).toBe(cause)
+  expect(json).toHaveBeenCalledOnce()
 })

@@ -1,5 +1,5 @@
 import { Copy } from '../../core/copy.ts'
-import { skerryError, type SkerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { type SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { isolated } from '../../core/isolated.ts'
 import { fieldsIn } from '../../core/json.ts'
 import { patternOf } from '../../core/query/target.ts'
@@ -37,11 +37,11 @@ export class Mirror implements Watched<SkerryError> {
         this.#copy.take(fieldsIn(text))
         this.#notify(this.#listeners)
       },
-      ended: (reason) => {
+      ended: (reason, _isNodeFull, cause) => {
         onEnd()
         this.ended = true
         const code = reason === 'large' ? 'WATCH_TOO_LARGE' : 'WATCH_FAILED'
-        if (reason !== 'stopped') this.failure = skerryError(code, pattern)
+        if (reason !== 'stopped') this.failure = skerryErrorFrom(cause, code, pattern)
         this.#notify(this.#listeners)
       },
     })

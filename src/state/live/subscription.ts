@@ -29,8 +29,9 @@ export interface Subscriber {
   /**
    * Called when the subscription ends, except by `Subscription.close`. Must not throw.
    * @param isNodeFull true if the reason is `large` only because of all other lists, so that a retry may succeed
+   * @param cause the error behind the reason `failed`, if it is known
    */
-  ended(reason: EndReason, isNodeFull?: boolean): void
+  ended(reason: EndReason, isNodeFull?: boolean, cause?: unknown): void
 }
 
 /** The callbacks by which a subscription reports events to its live view. */
@@ -139,6 +140,13 @@ export class Subscription {
     if (this.#closed) return
     this.close()
     this.#subscriber.ended(reason, isNodeFull)
+  }
+
+  /** Ends the subscription as `failed`, and tells the subscriber why. */
+  fail(cause: unknown): void {
+    if (this.#closed) return
+    this.close()
+    this.#subscriber.ended('failed', false, cause)
   }
 
   /** Passes a message to the subscriber. An error ends this subscription, and never fails the write. */
