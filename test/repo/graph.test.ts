@@ -62,6 +62,8 @@ test('walks through ARCHITECTURE.md follow the imports down, and never turn back
     'A write',
     "An action's call",
     'A link',
+    'A first sync',
+    'A restore and its recovery',
     'A subscription',
     'Distributed work',
     'An event',
