@@ -74,7 +74,7 @@ test("a device's backlog of 400 calls shares its segments", async () => {
   // On a slow machine, a delivery can take longer than the node waits for its bucket.
   vi.spyOn(server.store.gate!, 'giveUp').mockReturnValue()
   const watcher = connect(server.url)
-  onTestFinished(() => watcher.close())
+  onTestFinished(async () => void (await watcher.close()))
   let sales = 0
   watcher.watch('sales/*', (list) => (sales = list.length))
   const device = tablet()
