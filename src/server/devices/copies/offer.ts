@@ -182,11 +182,15 @@ export class Offer {
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
     if (mayBeHidden && data === null) return 'release'
     const isOfOperator = choice !== undefined && !choice.isBeforeCall
-    if (mayBeHidden && !isOfOperator) return { copy, obstacle: choice && UNREADABLE }
+    const unreadable = { copy, obstacle: choice && UNREADABLE }
+    if (mayBeHidden && !choice) return unreadable
 
     const stored = await store.placed(path)
     const entry = stored?.entry.data ? stored.entry : undefined
     const refusal = this.#refusalOf(copy, entry)
+    // A user who may create the entry learns that it is missing by an ordinary write too.
+    const mayCreate = !entry && !refusal && !isFiltered
+    if (mayBeHidden && !isOfOperator && !mayCreate) return unreadable
     const partial = isSealed
       ? undefined
       : PartialCopy.of(copy, entry, user, state.parts.listHiddenByAny?.(path))

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import type { ServerOptions } from '../../../../src/index.ts'
+import { tablet } from '../../../client/offline/tablet.ts'
+import { tokenOf } from '../../../features/files/scene.ts'
+import { tokenFileOf } from '../../../rules/caller.ts'
 import { BackedUpShop, deviceOf, sellOffline, writeOn } from './fire.ts'
-import { later, said, stamping } from './scene.ts'
+import { EVERY_VERB, later, said, stamping } from './scene.ts'
 
 // A node that has reopened after a restore gets its lost plain writes back after new calls.
 
@@ -24,6 +27,34 @@ test("a device's call runs after its lost writes, but takes none that its user m
   const logged = shop.log.lines.filter(([, message]) => message.includes('before its call'))
   expect(logged).toMatchObject([['info', expect.anything(), { path: 'addresses/kai' }]])
   expect((await shop.recover()).stdout).toMatch(/skipped\tprices\/lamp/)
+})
+
+test('a user whose permission has a condition gets a lost new entry back before a call', async () => {
+  const own = { paths: ['addresses/*'], where: { owner: '{sub}' } }
+  const sells = { verbs: ['write'], paths: ['sell/*'] }
+  const tokenFile = await tokenFileOf({
+    boss: EVERY_VERB,
+    ada: [{ ...own, verbs: ['read', 'write'] }, sells],
+    bob: [{ ...own, verbs: ['read'] }, sells],
+  })
+  const shop = await BackedUpShop.create({ tokenFile })
+  const [ada, bob] = ['ada', 'bob'].map((user) =>
+    tablet({ keep: ['addresses/*'], token: tokenOf(user) }),
+  )
+  await shop.state.set('addresses/liv', { town: 'Bergen', owner: 'cy' })
+  await shop.sell('liv')
+  await shop.state.set('addresses/liv', { town: 'Oslo', owner: 'ada' })
+  await shop.state.set('addresses/max', { town: 'Oslo', owner: 'bob' })
+  await writeOn(ada!, shop, (client) => client.set('addresses/kai', { town: 'Oslo', owner: 'ada' }))
+  await writeOn(bob!, shop)
+  await sellOffline(ada!, 'kai')
+  await sellOffline(bob!, 'max')
+  await shop.burn()
+  for (const device of [ada!, bob!]) await device.visit(shop)
+  expect(await shop.dataAt('invoices/kai')).toEqual({ number: 3, town: 'Oslo' })
+  // Neither user could have written these.
+  expect(await shop.dataAt('addresses/liv')).toEqual({ town: 'Bergen', owner: 'cy' })
+  expect(await shop.dataAt('invoices/max')).toEqual({ number: 4 })
 })
 
 test.for([
