@@ -66,7 +66,11 @@ test('a follower of records has a timer only after a change or a failure', async
   }
   const step = vi.fn(async () => undefined)
   const failed = vi.fn()
-  const stop = followRecords(store, { setTimer }, { prefix: PREFIX, delayMs: 500, step, failed })
+  const follower = followRecords(
+    store,
+    { setTimer },
+    { prefixes: [PREFIX], delayMs: 500, step, failed },
+  )
   const change = (name: string) => store.changeNotes(() => [encodeRecord(name, 1)])
   await change(`${RECORD.receipts}a`)
   expect(timers).toHaveLength(0)
@@ -77,7 +81,7 @@ test('a follower of records has a timer only after a change or a failure', async
   timers.pop()!()
   await expect.poll(() => timers).toHaveLength(1)
   timers.pop()!()
-  await stop()
+  await follower.stop()
   await change(`${PREFIX}c`)
   expect(timers).toHaveLength(0)
   expect(step).toHaveBeenCalledTimes(3)
