@@ -1,4 +1,4 @@
-import type { Model, PathsIn, Starred } from '../core/model.ts'
+import type { Model, Params, PathsIn, Starred } from '../core/model.ts'
 import type { Field } from '../core/query/options.ts'
 import type { Without } from '../core/typed.ts'
 import type { Permission } from '../server/tokens/permissions.ts'
@@ -30,12 +30,13 @@ type DataOf<S, R> = R extends { readonly paths: readonly (infer P)[] }
 type MisspeltPath<S, P> = P extends string
   ? [DataUnder<S, Starred<P>>] extends [never]
     ? P
-    : never
+    : Exclude<keyof Params<P>, 'sub' | 'team' | 'node'>
   : never
 
-type Misspelt<S, R> = R extends Permission
+/** A dropped field must stay hidden while entries have it, and writable while old apps send it. */
+type Misspelt<S, R, Dropped> = R extends Permission
   ? | (R extends { readonly paths: readonly (infer P)[] } ? MisspeltPath<S, P> : never)
-    | Exclude<FieldsIn<R>, FieldOfAny<DataOf<S, R>>>
+    | Exclude<FieldsIn<R>, FieldOfAny<DataOf<S, R>> | Dropped>
     | Exclude<keyof R, keyof Permission>
   : never
 
@@ -53,11 +54,15 @@ type OptionalInModel<Names> = [Names] extends [never]
  * @throws SKERRY_OPTION_INVALID for a path that the model lacks
  * @example defineRoles(model, { tech: [{ verbs: ['read'], paths: ['firms/{team}/parts/*'], hide: ['cents'] }] })
  */
-export function defineRoles<D, const R extends Readonly<Record<string, readonly Permission[]>>>(
-  model: Model<D>,
+export function defineRoles<
+  D,
+  Dropped,
+  const R extends Readonly<Record<string, readonly Permission[]>>,
+>(
+  model: Model<D, Dropped>,
   roles: R &
     NoInfer<
-      Without<Misspelt<PathsIn<D>, R[keyof R][number]>> &
+      Without<Misspelt<PathsIn<D>, R[keyof R][number], Dropped>> &
         OptionalInModel<RequiredHidden<PathsIn<D>, R[keyof R][number]>>
     >,
 ): R {

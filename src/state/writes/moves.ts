@@ -25,7 +25,7 @@ export interface Creation {
 export interface Source {
   readonly stored: Entry
   readonly shown: string
-  /** The fields that permissions hide from the caller there. Whether the entry has them is hidden too. */
+  /** The fields that permissions hide from the caller there, or may have hidden. Whether the entry has them must not show. */
   readonly hidden: readonly string[]
 }
 

@@ -25,7 +25,7 @@ const Job = z.object({
   cents: z.int().optional(),
 })
 const model = defineModel({
-  'shops/{shop}/jobs/*': { schema: Job, keep: true },
+  'shops/{shop}/jobs/*': { schema: Job, keep: true, migrations: [{ drop: 'margin' }] },
   'shops/{shop}/mails/*': { type: {} as { dueAt: number; job: string } },
   'shops/{shop}/calls/*/*': {},
   'ping/*': {},
@@ -105,6 +105,8 @@ const LINES = [
   permit("where: { $or: [{ state: 'done' }, { «owner|onwer»: '{sub}' }] }"),
   permit("hide: ['«cents|cnets»']"),
   permit("hide: ['«cents|hours|hiddenFieldMustBeOptional»']"),
+  permit("hide: ['«margin|magrin»']"),
+  "defineRoles(model, { clerk: [{ verbs: ['read'], paths: ['shops/{«team|shop»}/jobs/*'] }] })",
   permit("«hide|hdie»: ['cents']"),
   `typedState(model, node.state).patch(${JOB}, { «title|titel»: '' })`,
   'startTestNode(options, { users: { ada: [] } }).then(({ users }) => users.«ada|adda».client.call)',

@@ -61,6 +61,46 @@ test('an action that reads a hidden field gives no guess, and the node runs it',
   expect(await readStored(node)).toEqual({ ...SHOWN, stock: 10, cents: 700 })
 })
 
+test('an action that copies hidden fields gives no guess, unless it has a guess of its own', async () => {
+  const { line, phone } = await withPhone()
+  line.cut()
+  await untilOnline(phone, false)
+  const copy = defineAction()({
+    async run(read, _args, { refuse }) {
+      const part = { ...(await read.get<Part>(PUMP))!.data }
+      if (!part.cents) refuse('the part has no price')
+      return []
+    },
+  })
+  expect(await runAction(phone, 'firms/x/sell/*', copy, {})).toMatchObject({ outcome: 'pending' })
+  const guess: typeof copy.run = async (read) => [
+    { op: 'set', path: PUMP, data: { ...(await read.get<Part>(PUMP))!.data, stock: 0 } },
+  ]
+  await runAction(phone, 'firms/x/sell/*', { ...copy, guess }, {})
+  expect((await phone.get(PUMP))!.data).toEqual({ ...SHOWN, stock: 0 })
+})
+
+test.each([
+  ['keeps the price', 'archive', { ...SHOWN, cents: 700 }],
+  ['is refused if the new path would show the price', 'notes', null],
+])('a move that was queued before a promotion %s', async (_, folder, expected) => {
+  const { node, line, open, phone, giveAda } = await withPhone()
+  const path = `firms/x/${folder}/pump`
+  line.cut()
+  await untilOnline(phone, false)
+  await phone.batch([
+    { op: 'delete', path: PUMP },
+    { op: 'set', path, data: SHOWN },
+  ])
+  await phone.close()
+  await giveAda('office:x')
+  await expect.poll(() => statusWith(node, tokenOf('ada'), 'firms/x/wages/*')).toBe(200)
+  line.heal()
+  await open().sync.caughtUp()
+  expect(await readStored(node, path)).toEqual(expected)
+  expect(await readStored(node)).toEqual(expected ? null : { ...SHOWN, cents: 700 })
+})
+
 test('a set that was queued before a promotion keeps the price', async () => {
   const { node, line, open, phone, giveAda } = await withPhone()
   line.cut()

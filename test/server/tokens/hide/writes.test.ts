@@ -4,7 +4,7 @@ import { bearer, tokenOf } from '../../../features/users/fleet.ts'
 import { Caller, tokenFileOf } from '../../../rules/caller.ts'
 import { PATH, WAYS } from '../../../rules/writing.ts'
 import { runningNode } from '../../running.ts'
-import { firm, HIDDEN, PARTS, PUMP, readStored, SHOWN } from './firm.ts'
+import { firm, HIDDEN, PARTS, PUMP, readStored, ROLES, SHOWN } from './firm.ts'
 
 const ARCHIVED = 'firms/x/archive/pump'
 
@@ -175,4 +175,11 @@ test('deleting an entry gives no access to its hidden file', async () => {
   await ada.delete(PUMP)
   await ada.set('firms/x/notes/copy', { offer })
   expect((await download('ada', 'firms/x/notes/copy')).ok).toBe(false)
+})
+
+test('a patch of a missing entry says so, also if the permission to write hides a field', async () => {
+  const tech = [{ verbs: ['read', 'write'] as const, paths: ['firms/{team}/**'], hide: ['cents'] }]
+  const { ada } = await firm({}, { roles: { ...ROLES, tech } })
+  const patching = ada.patch('firms/x/parts/gone', { stock: 1 })
+  await expect(patching).rejects.toMatchObject({ code: 'SKERRY_NOT_FOUND' })
 })
