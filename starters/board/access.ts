@@ -1,22 +1,23 @@
 // Who may do what. The sample users are written once; after that, change them by `npx skerry person`.
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { hashPassword } from 'skerry'
+import { defineRoles, hashPassword } from 'skerry'
+import { model } from './page/tasks.ts'
 
-export const roles = {
+export const roles = defineRoles(model, {
   // A user with the role `member:design` may use everything below `teams/design`.
   member: [{ verbs: ['read', 'write', 'delete'], paths: ['teams/{team}/**'] }],
   manager: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
-}
+})
 
-const users = {
+export const users = {
   ada: ['member:design', 'member:support'],
   bob: ['member:design'],
   manager: ['manager'],
 }
 
-/** Writes the token file and the first passwords into a folder. Returns the passwords by name. */
-export async function writeAccessFiles(folder: string): Promise<Record<string, string>> {
+/** Writes the token file and the first passwords into a folder. */
+export async function writeAccessFiles(folder: string): Promise<void> {
   const passwords: Record<string, string> = {}
   const people = []
   for (const [name, held] of Object.entries(users)) {
@@ -30,5 +31,4 @@ export async function writeAccessFiles(folder: string): Promise<Record<string, s
   // The record of all ids ever used keeps a newcomer from inheriting a former user's data.
   save('tokens.json.state', JSON.stringify({ usedIds: Object.keys(users) }))
   save('tokens.json', JSON.stringify({ roles, people }, null, 2))
-  return passwords
 }

@@ -1,5 +1,5 @@
-import type { Server } from 'skerry'
-import { dateIn } from './page/tasks.ts'
+import { type Server, typedState } from 'skerry'
+import { dateIn, model } from './page/tasks.ts'
 
 const TASKS = [
   ['design', 'todo', 2, 2, 'Fix the contrast of error messages', 'bug', 'web'],
@@ -12,9 +12,10 @@ const TASKS = [
   ['support', 'doing', 1, 4, 'Rewrite the help on passwords', 'docs'],
 ] as const
 
-export async function addSamples({ state }: Server): Promise<void> {
+export async function addSamples(node: Server): Promise<void> {
+  const state = typedState(model, node.state)
   for (const [id, [team, status, priority, days, title, ...names]] of TASKS.entries()) {
-    const tags = Object.fromEntries(names.map((name) => [name, true]))
+    const tags = Object.fromEntries(names.map((name) => [name, true as const]))
     await state.set(`teams/${team}/tasks/${id}`, {
       title,
       status,

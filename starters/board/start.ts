@@ -5,6 +5,7 @@ import { createServer } from 'skerry'
 import { writeAccessFiles } from './access.ts'
 import { PAGE } from './build.ts'
 import { serve } from './hosting.ts'
+import { model } from './page/tasks.ts'
 import { addSamples } from './samples.ts'
 
 const page = await context(PAGE)
@@ -17,6 +18,7 @@ if (!existsSync(tokenFile)) await writeAccessFiles('data')
 const isFirstStart = !existsSync('data/node')
 const node = await createServer({
   id: 'board',
+  model,
   data: 'data/node',
   port: Number(process.env.PORT ?? 8800),
   tokenFile,

@@ -1,42 +1,23 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { createServer } from 'skerry'
-import { connect } from 'skerry/client'
-import { LinkProxy } from 'skerry/testing'
-import { writeAccessFiles } from './access.ts'
-import { addTask, keepTeam, type Paths } from './page/tasks.ts'
+import { startTestNode } from 'skerry/testing'
+import { roles, users } from './access.ts'
+import { addTask, keepTeam, model } from './page/tasks.ts'
 
-test('offline edits merge, and only members can write', { timeout: 60_000 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'board-'))
-  const passwords = await writeAccessFiles(folder)
-  const tokenFile = join(folder, 'tokens.json')
-  const node = await createServer({ memory: true, port: 0, tokenFile })
-  await node.listen()
-  const proxy = await LinkProxy.open(node.url)
-  const ada = connect<Paths>(node.url, { offline: true, directory: join(folder, 'ada') })
-  const bob = connect<Paths>(proxy.url, { offline: true, directory: join(folder, 'bob') })
-  t.after(async () => {
-    for (const each of [ada, bob, node, proxy]) await each.close()
-    rmSync(folder, { recursive: true })
-  })
-  await ada.signIn({ name: 'ada', password: passwords.ada })
-  await bob.signIn({ name: 'bob', password: passwords.bob })
-  const { path } = await addTask(ada, 'design', 'Draw a logo', 'todo')
-  await ada.sync.caughtUp()
-  await keepTeam(bob, 'design')
-  await bob.sync.caughtUp()
+test('offline edits merge, and only members can write', { timeout: 60_000 }, async () => {
+  await using world = await startTestNode({ model, roles }, { users })
+  const { ada, bob } = world.users
+  const { path } = await addTask(ada.client, 'design', 'Draw a logo', 'todo')
+  await keepTeam(bob.client, 'design')
 
-  proxy.cut()
-  await ada.patch(path, { status: 'doing', tags: { brand: true } })
-  await bob.patch(path, { status: 'done', tags: { urgent: true } })
-  const forbidden = await addTask(bob, 'support', 'Not my team', 'todo')
-  proxy.heal()
-  await bob.sync.caughtUp()
+  await bob.disconnect()
+  await ada.client.patch(path, { status: 'doing', tags: { brand: true } })
+  await bob.client.patch(path, { status: 'done', tags: { urgent: true } })
+  const forbidden = await addTask(bob.client, 'support', 'Not my team', 'todo')
+  await bob.reconnect()
 
-  assert.deepEqual((await ada.get(path))?.data.tags, { brand: true, urgent: true })
-  assert.deepEqual(bob.sync.state.conflicts?.[0].replaced, { status: 'doing' })
-  assert.equal(bob.sync.state.refused[0].write.path, forbidden.path)
+  const { conflicts, refused } = bob.client.sync.state
+  assert.deepEqual((await ada.client.get(path))?.data.tags, { brand: true, urgent: true })
+  assert.deepEqual(conflicts?.[0].replaced, { status: 'doing' })
+  assert.equal(refused[0].write.path, forbidden.path)
 })

@@ -1,6 +1,5 @@
 // Runs the chat on a server, after `npm run build`. It never logs a link, since that opens an account.
 import { createTransport } from 'nodemailer'
-import { roles } from './access.ts'
 import { productionSettings, serve, setting } from './hosting.ts'
 import { createChat } from './node.ts'
 
@@ -19,7 +18,7 @@ const smtp = createTransport(
 )
 // Otherwise all visitors would have the proxy's address, and share one rate limit.
 const proxies = setting('TRUSTED_PROXY', 'the address of your proxy, such as 127.0.0.1')
-const { url, options } = productionSettings(roles)
+const { url, options } = productionSettings()
 
 const node = await createChat(
   { ...options, app: 'dist' },

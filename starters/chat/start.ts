@@ -3,7 +3,6 @@ import { context } from 'esbuild'
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createTransport } from 'nodemailer'
-import { roles } from './access.ts'
 import { PAGE } from './build.ts'
 import { serve, writeTokenFile } from './hosting.ts'
 import { createChat, type SendMail } from './node.ts'
@@ -20,7 +19,7 @@ function secretIn(path: string): string {
 
 mkdirSync('data', { recursive: true, mode: 0o700 })
 const tokenFile = 'data/tokens.json'
-writeTokenFile(tokenFile, roles, secretIn('data/operator.token'))
+writeTokenFile(tokenFile, {}, secretIn('data/operator.token'))
 
 const { PORT = '8800', SMTP_URL, MAIL_FROM = 'chat@localhost' } = process.env
 const smtp = SMTP_URL && createTransport(SMTP_URL, { from: MAIL_FROM })

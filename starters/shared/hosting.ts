@@ -19,8 +19,8 @@ export function setting(name: string, meaning: string, form = /./): string {
   process.exit(1)
 }
 
-/** Reads the settings that every app has, and writes the token file. */
-export function productionSettings(roles: object) {
+/** Reads the settings that every app has, and writes the token file. Only its own users need `roles`. */
+export function productionSettings(roles: object = {}) {
   const url = setting(
     'PUBLIC_URL',
     'the address of the app, in lower case and without a path, such as https://app.example.com',

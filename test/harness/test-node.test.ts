@@ -46,7 +46,7 @@ test("a test node leaves the app's files, port and leader alone, and keeps its r
   await world.state.set('notes/1', NOTE)
   await expect(world.state.set('notes/2', [])).rejects.toThrow('schema')
   expect((await fetch(`${world.node.url}/notes/1`)).status).toBe(401)
-  expect(world.node.status().sync.links).toEqual([])
+  expect(world.node.status().sync).toMatchObject({ leader: undefined, links: [] })
   await world.close()
   expect(readdirSync(folder)).toEqual([])
 })

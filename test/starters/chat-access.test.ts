@@ -1,24 +1,30 @@
-import { writeFile } from 'node:fs/promises'
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Filters } from '../../src/index.ts'
-import { tokenOf } from '../features/files/scene.ts'
-import { directory } from '../server/directory.ts'
-import { runningNode } from '../server/running.ts'
+import { startTestNode } from '../../src/testing.ts'
+import { scratchDir } from '../cli/command.ts'
+import { root } from '../repo/sources.ts'
 
-// Not a static import: the starter's types need the installed package.
-const ACCESS = new URL('../../starters/chat/access.ts', import.meta.url).href
-const USERS = { ada: ['owner:crew', 'member:crew'], bob: ['member:crew'], cy: ['member:other'] }
+const USERS = {
+  ada: ['user', 'owner:crew', 'member:crew'],
+  bob: ['user', 'member:crew'],
+  cy: ['user', 'member:other'],
+}
+
+/** Imports the chat's model, roles and filters from a copy, in which their packages can be found. */
+async function importRules(): Promise<object> {
+  const dir = scratchDir()
+  cpSync(join(root, 'starters/chat'), dir, { recursive: true })
+  mkdirSync(join(dir, 'node_modules'))
+  symlinkSync(root, join(dir, 'node_modules/skerry'))
+  symlinkSync(join(root, 'node_modules/zod'), join(dir, 'node_modules/zod'))
+  const { model } = (await import(join(dir, 'page/messages.ts'))) as { model: unknown }
+  return { model, ...((await import(join(dir, 'access.ts'))) as object) }
+}
 
 test("the chat's members write and delete only as themselves, and only in their groups", async () => {
-  const { filters, roles } = (await import(ACCESS)) as { filters: Filters; roles: object }
-  const tokenFile = `${await directory()}/tokens.json`
-  const tokens = Object.entries(USERS).map(([name, held]) => ({
-    name,
-    token: tokenOf(name),
-    roles: ['user', ...held],
-  }))
-  await writeFile(tokenFile, JSON.stringify({ roles, tokens }))
-  const { url } = await runningNode({ tokenFile, filters })
+  await using world = await startTestNode(await importRules(), { users: USERS })
+  const { url } = world.node
   const message = (by: string) => ({ by, text: 'Hello', arrived: 0 })
 
   for (const [user, method, path, data, status] of [
@@ -31,6 +37,8 @@ test("the chat's members write and delete only as themselves, and only in their 
     ['cy', 'POST', 'groups/crew/messages/3', message('cy'), 403],
     ['bob', 'POST', 'groups/crew/names/bob', { name: 'Bob' }, 200],
     ['bob', 'POST', 'groups/crew/names/bob', { name: '  ' }, 400],
+    ['bob', 'POST', 'groups/crew/names/bob', { name: '😀'.repeat(60) }, 200],
+    ['bob', 'POST', 'groups/crew/names/bob', { name: 'Bob', more: 1 }, 400],
     ['bob', 'POST', 'groups/crew/names/ada', { name: 'Bob' }, 403],
     ['ada', 'POST', 'groups/crew/info', { name: 'Crew' }, 200],
     ['bob', 'POST', 'groups/crew/info', { name: 'Mine' }, 403],
@@ -45,7 +53,7 @@ test("the chat's members write and delete only as themselves, and only in their 
     ['bob', 'DELETE', 'groups/crew/messages/4', undefined, 204],
     ['ada', 'DELETE', 'groups/crew/messages/5', undefined, 204],
   ] as const) {
-    const headers = { authorization: `Bearer ${tokenOf(user)}` }
+    const headers = { authorization: `Bearer ${world.users[user].token}` }
     const response = await fetch(`${url}/${path}`, { method, headers, body: JSON.stringify(data) })
     expect(response.status, `${user}: ${method} ${path}: ${await response.text()}`).toBe(status)
   }

@@ -31,7 +31,7 @@ function allowFiles(cwd: string): void {
   const replace = (file: string, from: RegExp, to: string) =>
     writeFileSync(`${cwd}/${file}`, readFileSync(`${cwd}/${file}`, 'utf8').replace(from, to))
   replace('node.ts', /quota: \{.*\}/, 'quota: { writesPerMinute: 1e6, fileBytesPerDay: 1e9 }')
-  replace('access.ts', /only\(\{ by: /, "only({ photo: { type: ['object', 'null'] }, by: ")
+  replace('page/messages.ts', /by: z\.string\(\),/, '$& photo: z.looseObject({}).nullable(),')
 }
 
 /** Makes the calls of the page, with the cookies of one browser. */

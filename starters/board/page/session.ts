@@ -1,10 +1,11 @@
 import { ClientError, connect } from 'skerry/client'
 import type { SkerryProvider } from 'skerry/yjs'
-import type { Paths } from './tasks.ts'
+import { model } from './tasks.ts'
 
 declare const APP_VERSION: string
 
-export const client = connect<Paths>(location.origin, {
+export const client = connect(location.origin, {
+  model,
   offline: 'board',
   appVersion: APP_VERSION,
   // The saved token lets the app start offline. The client renews it.

@@ -1,4 +1,4 @@
-import type { TypedClient } from 'skerry/client'
+import { defineModel, type ModelClient } from 'skerry/client'
 
 export const COLUMNS = { todo: 'To do', doing: 'In progress', done: 'Done' }
 export const PRIORITIES = ['Low', 'Normal', 'High']
@@ -16,17 +16,17 @@ export interface Task {
   tags?: Record<string, true>
 }
 
-/** The compiler checks each read and write against these. */
-export type Paths = {
-  'teams/*/tasks/*': Task
-  'teams/*/checklists/*/*': { text: string; done: boolean; position: string }
-  /** The parts of a description, which is a Yjs document. */
-  'teams/*/texts/*/*': unknown
-  /** Lets a notice name a task that is gone. */
-  'teams/*/deleted/*': { title: string }
-}
+/** All data of the app. The compiler checks each read, write and role against it. */
+export const model = defineModel({
+  'teams/{team}/tasks/*': { type: {} as Task },
+  'teams/{team}/checklists/*/*': { type: {} as { text: string; done: boolean; position: string } },
+  // The parts of a description, which is a Yjs document.
+  'teams/{team}/texts/*/*': {},
+  // Lets a notice name a task that is gone.
+  'teams/{team}/deleted/*': { type: {} as { title: string } },
+})
 
-type Client = TypedClient<Paths>
+type Client = ModelClient<typeof model>
 
 export function addTask(client: Client, team: string, title: string, status: Status) {
   return client.push(`teams/${team}/tasks/*`, { title, status, priority: 1, due: dateIn(7) })

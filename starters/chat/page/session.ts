@@ -3,7 +3,7 @@ import { organizationClient } from 'better-auth/client/plugins'
 import { createContext, use } from 'react'
 import { type AccountUser, followAccount } from 'skerry/account'
 import { ClientError, connect } from 'skerry/client'
-import { type Client, KEEP, type Paths } from './messages.ts'
+import { type Client, model } from './messages.ts'
 
 declare const APP_VERSION: string
 
@@ -12,12 +12,7 @@ export const auth = createAuthClient({ basePath: '/_skerry/auth', plugins: [orga
 
 /** Makes a client for the signed-in user, and erases their data at a sign-out or a deletion. */
 export const account = followAccount(auth, (token) =>
-  connect<Paths>('/', {
-    offline: 'chat',
-    token,
-    keep: KEEP,
-    appVersion: APP_VERSION,
-  }),
+  connect('/', { model, offline: 'chat', token, appVersion: APP_VERSION }),
 )
 
 export const Session = createContext<{ user: AccountUser; client: Client } | null>(null)
