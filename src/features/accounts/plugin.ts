@@ -1,5 +1,6 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
-import type { FeatureNode, NodeContext, Plugin } from '../../server/feature.ts'
+import type { NodeContext, Plugin } from '../../server/feature.ts'
+import type { Store } from '../../store/store.ts'
 
 export interface AccountsContext extends NodeContext {
   /** Ends all that the node would await from the devices of a deleted user. */
@@ -10,16 +11,16 @@ export interface AccountsContext extends NodeContext {
   findFileSenders(users: readonly string[]): Promise<string[]>
 }
 
-/** The internals of each node that has no accounts yet. */
-export const contexts = new WeakMap<FeatureNode, AccountsContext>()
+/** The internals of each node that has no accounts yet, by its store, since a plugin may get only a view of the node. */
+export const contexts = new WeakMap<Store, AccountsContext>()
 
 /** Lets `addAccounts` reach a node's internals. Nothing else of the feature is loaded before that call. */
 export const accounts: Plugin = {
   open: (context) => ({
     name: 'sign-up',
     diagnose: nothingToReport,
-    attach({ node, devices, features }) {
-      contexts.set(node, {
+    attach({ devices, features }) {
+      contexts.set(context.store, {
         ...context,
         forgetDevicesOf: (user) => devices.forget(user),
         async collectFilesOf(user) {

@@ -4,6 +4,11 @@ import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
 import { backUp, findingsOf, OPERATOR, signUp, startApp, type Visitor } from './scene.ts'
 
+test('a node with a continuous backup takes sign-ups', async () => {
+  const app = await startApp({}, { data: scratchDir(), backup: { to: scratchDir() } })
+  await (await (await signUp(app, 'ada')).signIn()).write()
+})
+
 test("a restore says what is back, and the manual's steps recover a newer user and team", async () => {
   const [backup, data] = [scratchDir(), scratchDir()]
   const before = await startApp({}, { data: scratchDir() })

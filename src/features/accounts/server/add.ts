@@ -27,12 +27,12 @@ export async function addAccounts<Options extends AccountOptions>(
   node: Server,
   options: Options,
 ): Promise<Auth<Options>> {
-  const context = contexts.get(node)
+  const context = contexts.get(node.store)
   if (context === undefined || node.app.server.listening)
     invalid('accounts', 'added', 'call addAccounts once, between createServer() and listen()')
   checkNode(context)
   checkOptions(options)
-  contexts.delete(node)
+  contexts.delete(node.store)
   checkVersion(await installedVersion())
   // Loaded only now, since another version may lack what it imports.
   const { openAccounts } = await import('./feature.ts')
