@@ -41,9 +41,11 @@ export function createSchemas(entries: Readonly<Record<string, Declared>>): Devi
   return {
     applyPatch,
     inspect(drafts) {
+      // A batch that deletes may move an entry, whose copy gets the fields that a read filter hides.
+      const checked = drafts.some(({ op }) => op === 'delete') ? /^patch$/ : /^(set|push|patch)$/
       const suspects = drafts.filter(
         (draft) =>
-          /^(set|push|patch)$/.test(draft.op) &&
+          checked.test(draft.op) &&
           findDeclared(draft.path)?.check !== false &&
           // A later write of the batch builds on an earlier one, which the device's copy lacks.
           (draft.op === 'push' || drafts.find(({ path }) => path === draft.path) === draft) &&

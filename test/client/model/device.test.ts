@@ -118,6 +118,21 @@ test('a device passes a write without a hidden field, which the node keeps', asy
   expect(await stored(1)).toEqual({ ...JOB, owner: null })
 })
 
+test('a device passes a move without the field that a read filter hides', async () => {
+  const read = (_path: string, entry: object) => ({
+    ...entry,
+    data: { state: 'todo', owner: 'ada' },
+  })
+  const { ada, stored } = await offlineWith({}, { filters: { 'jobs/*': { read } } })
+  const { data } = (await ada.client.get('jobs/1'))!
+  await ada.client.batch([
+    { op: 'delete', path: 'jobs/1' },
+    { op: 'set', path: 'jobs/2', data },
+  ])
+  await ada.reconnect()
+  expect([await stored(1), await stored(2)]).toEqual([undefined, data])
+})
+
 test.each([
   ['a JSON Schema', { type: 'object', required: ['title'] }],
   ['a check that throws', z.any().refine((job: typeof JOB) => job.title.length > 0)],
