@@ -22,6 +22,8 @@ export interface ImportedUser {
   readonly emailVerified?: boolean | undefined
   readonly passwordHash?: string | undefined
   readonly suspended?: boolean | undefined
+  /** True adds no user, and suspends the one with this id if an earlier import has added them. */
+  readonly deleted?: boolean | undefined
   readonly teams?: readonly ImportedTeam[] | undefined
 }
 

@@ -27,14 +27,14 @@ export async function importAccounts(file: string, flags: ImportFlags): Promise<
   // Shows a wrong address or token before anything is said about the users.
   await remote.text('POST', '/_skerry/accounts/list', { body: '{"limit":1}' })
   describeFile(read)
-  const counts = { added: 0, updated: 0, unchanged: 0, deleted: read.deleted, refused: 0 }
+  const counts = { added: 0, updated: 0, unchanged: 0, deleted: 0, refused: 0 }
   const refuse = ({ line, why }: Refusal): void => {
     counts.refused++
     writeErr(`line ${line}: ${escapeLine(why)}\n`)
   }
   read.refusals.toSorted((a, b) => a.line - b.line).forEach(refuse)
   let schemes: ImportAnswer['schemes'] = {}
-  for (const batch of splitIntoBatches(read.users, refuse)) {
+  for (const batch of splitIntoBatches([...read.users, ...read.deleted], refuse)) {
     const answer = await send(remote, batch, flags)
     for (const [at, result] of answer.results.entries()) {
       if (result.outcome === 'refused') refuse({ line: batch[at]!.line, why: result.why })

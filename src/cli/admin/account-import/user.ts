@@ -23,13 +23,18 @@ interface Identifier {
 }
 
 /**
- * Converts a record to the user that the node takes. Returns undefined for a user whom the other system has deleted.
+ * Converts a record to the user that the node takes. Of a deleted user, it reads only what identifies them.
  * @throws RecordFault, FieldFault
  */
-export function parseUser({ fields }: UserRecord, reading: Reading): ImportedUser | undefined {
+export function parseUser({ fields }: UserRecord, reading: Reading): ImportedUser {
   const { columns } = reading
   const read = (part: keyof Columns) => readAgreed(fields, columns[part])
-  if (isAnySet(fields, columns.deleted)) return undefined
+  if (isAnySet(fields, columns.deleted))
+    return {
+      id: parseId(fields, columns),
+      email: read('email')?.toLowerCase() ?? '',
+      deleted: true,
+    }
   const suspended = isSuspended(fields, columns)
   const identifiers = parseIdentifiers(read('identifiers'))
   const email = read('email')?.toLowerCase() ?? findOnlyAddress(identifiers)

@@ -31,8 +31,8 @@ export interface UserLine {
 export interface UserFile extends Choice {
   readonly users: readonly UserLine[]
   readonly refusals: readonly Refusal[]
-  /** The number of users whom the other system has deleted. */
-  readonly deleted: number
+  /** The users whom the other system has deleted. */
+  readonly deleted: readonly UserLine[]
 }
 
 /**
@@ -47,12 +47,12 @@ export async function readUsers(file: string, flags: FileFlags): Promise<UserFil
   const refusals = all.filter((record) => 'why' in record)
   const { columns, ignored } = chooseColumns(records, file, flags.ignore ?? [])
   const lines: UserLine[] = []
-  let deleted = 0
+  const deletedLines: UserLine[] = []
   for (const record of records) {
     try {
       const user = parseUser(record, { columns, firebaseHash, isVerified })
-      if (user) lines.push({ line: record.line, user })
-      else deleted++
+      if (user.deleted) deletedLines.push({ line: record.line, user })
+      else lines.push({ line: record.line, user })
     } catch (error) {
       if (error instanceof FieldFault) throw lineFault(file, record.line, error.message)
       if (!(error instanceof RecordFault)) throw error
@@ -62,6 +62,9 @@ export async function readUsers(file: string, flags: FileFlags): Promise<UserFil
   assertSeparateIds(lines, file)
   const merged = mergeRepeats(lines)
   const allRefusals = [...refusals, ...merged.refusals]
+  // A deleted user may have signed up again with the same address.
+  const present = new Set(lines.map(({ user }) => user.id ?? user.email))
+  const deleted = deletedLines.filter(({ user }) => !present.has(user.id ?? user.email))
   return { columns, ignored, users: merged.users, refusals: allRefusals, deleted }
 }
 

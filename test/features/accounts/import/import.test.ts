@@ -66,6 +66,27 @@ test('a repeated import undoes no new password, address, removal, resumption or 
   expect(await cy!.tryPassword(OLD)).toBe(200)
 })
 
+test('a newer export shuts out the imported users that it marks as deleted', async () => {
+  const app = await startApp()
+  await importUsers(app, [userNamed('ada')])
+  await importUsers(app, [userNamed('bob', { id: undefined }), userNamed('cy', { id: undefined })])
+  const deleted = { deleted_at: '2025-03-01' }
+  const newer = [userNamed('ada', { ...deleted, email: null }), userNamed('dee', deleted)]
+  expect((await importUsers(app, newer)).stdout).toContain('0 added, 1 updated, 0 unchanged, 1 del')
+  const withoutId = [userNamed('bob', deleted), userNamed('cy', deleted), userNamed('cy')]
+  await importUsers(
+    app,
+    withoutId.map((user) => ({ ...user, id: undefined })),
+  )
+  const tryPassword = (name: string) => new Visitor(app, name).tryPassword(OLD)
+  const names = ['ada', 'bob', 'cy', 'dee']
+  expect(await Promise.all(names.map(tryPassword))).toEqual([403, 403, 200, 401])
+
+  await account(app, 'resume', 'ada')
+  await importUsers(app, newer)
+  expect(await tryPassword('ada')).toBe(200)
+})
+
 test('a newer export brings its changes to users who have not signed in', async () => {
   const app = await startApp()
   await importUsers(app, [

@@ -33,6 +33,7 @@ export class Batch {
     const draft = this.#draft
     const { id, email } = user
     if (wasDeleted(draft, 'user', id)) return { outcome: 'deleted' }
+    if (user.deleted) return this.#suspendDeleted(id)
     const why = findFault(draft, user, this.#rules) ?? this.#admitHash(user)
     if (why !== undefined) return { outcome: 'refused', why }
 
@@ -58,6 +59,15 @@ export class Batch {
       return { outcome: isRefreshed ? 'updated' : 'unchanged' }
     draft.put(RECEIPTS, id, receipt)
     return { outcome: earlier ? 'updated' : 'added' }
+  }
+
+  /** Shuts out an imported user whom the other system has deleted since. Their data stays, as the file may be wrong. */
+  #suspendDeleted(id: string): ImportResult {
+    const earlier = this.#draft.having(RECEIPTS, 'id', id)[0] as Receipt | undefined
+    if (!earlier || earlier.wasSuspended) return { outcome: 'deleted' }
+    suspend(this.#draft, id, undefined)
+    this.#draft.put(RECEIPTS, id, { ...earlier, wasSuspended: true })
+    return { outcome: 'updated' }
   }
 
   #hasImportedHash(id: string): boolean {

@@ -11,6 +11,7 @@ const USER: Shape = {
   emailVerified: 'boolean?',
   passwordHash: 'string?',
   suspended: 'boolean?',
+  deleted: 'boolean?',
   teams: 'array?',
 }
 
