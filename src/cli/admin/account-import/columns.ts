@@ -40,10 +40,10 @@ const AUTH0 = ['_id', 'tenant', 'connection']
 
 /** Matches the words of a name that may say who can sign in, also if they are run together, as in `accountstatus`. */
 const STATUS =
-  /status|state\b|active|activat|enabl|disabl|suspen|banned|\bbans?\b|locked|lockout|\bb?lock\b|blacklist|delet|remov|archiv|discard|trashed|expir|approv|closed|frozen|terminat|revoked|can ?(log|sign) ?in/
+  /status|state\b|active|activat|enabl|disabl|suspen|banned|\bbans?\b|locked|lockout|\bb?lock\b|blacklist|delet|remov|archiv|discard|trashed|expir|approv|closed|frozen|terminat|revoked|anonymi[sz]|destroy|erased|restrict|paused|(can|allow) ?(log|sign) ?in|(log|sign) ?in ?allowed/
 
 /** Matches the names whose status is that of something else than the user, such as `two_factor_enabled`. */
-const OTHER_SUBJECT = /token|factor|\b(2fa|mfa|t?otp|reason|last)\b|email change/
+const OTHER_SUBJECT = /token|factor|\b(2fa|mfa|t?otp|reason|last|reset)\b|email change/
 
 export type Columns = Readonly<Record<Part | 'auth0', readonly string[]>>
 

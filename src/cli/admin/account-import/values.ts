@@ -20,7 +20,9 @@ export function parseBoolean(text: string): boolean | undefined {
 
 /** Reads a boolean, or the time at which something became true. Returns undefined for any other text. */
 export function parseFlag(text: string): boolean | undefined {
-  const isTime = Number.isFinite(parseTime(text)) || LOCAL_DATE.test(text)
+  const time = parseTime(text) ?? NaN
+  // Columns that can't be null have a time such as 1900-01-01 or 9999-12-31 for "never".
+  const isTime = (time > 0 && time < Date.UTC(9000)) || LOCAL_DATE.test(text)
   return parseBoolean(text) ?? (isTime || undefined)
 }
 
