@@ -30,7 +30,7 @@ interface Sent {
 function allowFiles(cwd: string): void {
   const replace = (file: string, from: RegExp, to: string) =>
     writeFileSync(`${cwd}/${file}`, readFileSync(`${cwd}/${file}`, 'utf8').replace(from, to))
-  replace('node.ts', /quota: \{.*\}/, 'quota: { writesPerMinute: 1e6, fileBytesPerDay: 1e9 }')
+  replace('node.ts', /quota = \{.*\}/, 'quota = { writesPerMinute: 1e6, fileBytesPerDay: 1e9 }')
   replace('page/messages.ts', /by: z\.string\(\),/, '$& photo: z.looseObject({}).nullable(),')
 }
 
