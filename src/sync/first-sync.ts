@@ -12,6 +12,8 @@ import type { Sync } from './sync.ts'
 
 /** How often a server of a shared store checks whether the server that runs the links has synced. */
 const POLL_MS = 1000
+/** How long after its start a node lets reads wait for the first sync. */
+const GRACE_MS = 5000
 
 /** A leader of this node, or of some of its shared patterns. */
 export interface Upstream {
@@ -35,6 +37,7 @@ export class FirstSync {
   readonly #failed: (error: unknown) => void
   #awaited: readonly Upstream[]
   #cancelPoll: CancelTimer | undefined
+  #grace: { readonly ended: PromiseWithResolvers<void>; readonly cancel: CancelTimer } | undefined
 
   /** @param failed called if the store can't be read or written in the background */
   constructor(
@@ -61,17 +64,34 @@ export class FirstSync {
       if (await hasCheckpoints(store, this.#env, leader)) this.#keep((other) => other !== leader)
   }
 
-  /** Follows the progress of the other servers of a shared store, until {@link stop}. */
+  /** Call this when the links start. */
   start(): void {
+    if (this.#awaited.length === 0) return
+    const cancel = this.#env.setTimer(GRACE_MS, () => this.#endGrace())
+    this.#grace = { ended: Promise.withResolvers(), cancel }
+    this.#poll()
+  }
+
+  /** Follows the progress of the other servers of a shared store, until {@link stop}. */
+  #poll(): void {
     if (this.#store.lead === undefined || this.#awaited.length === 0) return
     this.#cancelPoll = this.#env.setTimer(POLL_MS, () => {
       if (this.#store.available) this.load().catch(this.#failed)
-      this.start()
+      this.#poll()
     })
   }
 
   stop(): void {
     this.#cancelPoll?.()
+    this.#endGrace()
+  }
+
+  /**
+   * Resolves once all first syncs have ended, but at most some seconds after the start. A program that reads right
+   * after `listen()` so gets an answer if its leader is near, and a shop without a link is not held up for long.
+   */
+  async waitBriefly(): Promise<void> {
+    await this.#grace?.ended.promise
   }
 
   /** The patterns that this node receives from leaders with which it has never synced. */
@@ -110,6 +130,12 @@ export class FirstSync {
 
   #keep(isAwaited: (leader: Upstream) => boolean): void {
     this.#awaited = this.#awaited.filter(isAwaited)
+    if (this.#awaited.length === 0) this.#endGrace()
+  }
+
+  #endGrace(): void {
+    this.#grace?.cancel()
+    this.#grace?.ended.resolve()
   }
 
   #nameOf({ url, isMain }: Upstream): string {

@@ -112,6 +112,26 @@ test('no interface says that an entry is missing before the first sync, so no se
   await shop.state.set('notes', 1, ONLY_NEW)
 })
 
+test('reads right after the start of a new follower wait for its first sync', async () => {
+  const office = await runningNode()
+  await office.state.set('rates/vat', 25)
+  const { state } = await runningNode({ leader: office.url })
+  const reads = [
+    state.get('rates/vat'),
+    state.list('rates/*'),
+    state.count('rates/*'),
+    state.keys('rates/*'),
+    state.list('sales/*'),
+  ]
+  expect(await Promise.all(reads)).toMatchObject([
+    { data: 25 },
+    [{ data: 25 }],
+    { count: 1 },
+    ['rates/vat'],
+    [],
+  ])
+})
+
 test('a new follower takes plain writes, and answers for its own entries and patterns', async () => {
   const keys = { key: ['sales/*', 'book/*', 'bookings/*'], pushKey: ['log/*'], localKey: ['own/*'] }
   const { shop } = await unlinkedShop({ ...keys, actions })
