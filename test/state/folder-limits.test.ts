@@ -131,7 +131,7 @@ test('a full folder is measured again at most once a minute, which corrects its 
 test('files that arrive for more references than a folder remembers count after a minute', async () => {
   const { set, folders, pass } = await limited({ a: { bytes: 1e6 } })
   let size: number | undefined = undefined
-  folders.findFileSize = () => size
+  folders.countFilesBy(() => size)
   const files = Array.from({ length: 1000 }, (_, n) => ({ $file: `${n}`.padStart(64, '0') }))
   await set('a/album', JSON.stringify(files))
   size = 1000

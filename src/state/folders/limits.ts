@@ -44,10 +44,9 @@ interface Folder {
 
 /** Knows which folders are full. It measures a folder at its first write, and then follows the commits. */
 export class FolderLimits {
-  /** The files feature replaces it. */
-  findFileSize: FindFileSize = () => undefined
   readonly parts: FolderLimitParts
   readonly #limits: readonly (readonly [glob: string, limit: FolderLimit])[]
+  #findFileSize: FindFileSize = () => undefined
   readonly #depths: readonly number[]
   readonly #folders = new Map<string, Folder>()
   /** The folders that wait for their measurement, in order. */
@@ -130,6 +129,15 @@ export class FolderLimits {
     this.#folders.set(path, folder)
     this.#schedule(folder)
     return folder
+  }
+
+  /** Has the bytes of folders include their files. The files feature calls it before any write. */
+  countFilesBy(findFileSize: FindFileSize): void {
+    this.#findFileSize = findFileSize
+  }
+
+  get findFileSize(): FindFileSize {
+    return this.#findFileSize
   }
 
   #createUse({ bytes }: FolderLimit): FolderUse {
