@@ -114,6 +114,8 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
   ['a.json', DOCUMENTS, { into: '*', collections: ['p'] }, '2 p/x {"n":1}; 3 q {"y":{}}; 3 r {}'],
   ['a.json', DOCUMENTS, { collections: ['p', 'q', 'r'] }, '2 a/p/x {"n":1}; 3 a/q/y {}'],
   ['a.json', DOCUMENTS, { collections: ['none'] }, /^1 a\/p .*; 3 a\/q .*; 3 a\/r {}$/s],
+  ['a.json', '{"p":{"x":{"n":1},"y":null}}', { into: '*' }, /or the collection p\/\*/],
+  ['a.json', '{"__collections__":{"p":{"x":{}}}}', { collections: ['p'] }, /jq .__collections__/],
   ['a.json', DOCUMENTS, { collections: ['s'] }, /'--collections' can't be s/],
   ['a.json', '{"p":{"x":{}},"q":{"n":1}}', {}, '1 a/p {"x":{}}; 1 a/q {"n":1}'],
   ['a.json', '{"p":{"n":1,"x":{}}}', { into: '*' }, '1 p {"n":1,"x":{}}'],

@@ -3,6 +3,9 @@ import { excerpt, naming } from '../../../core/errors/excerpt.ts'
 import { fieldsIn, jsonKind } from '../../../core/json.ts'
 import { lineFault, type Row } from './row.ts'
 
+/** Some tools that export Firestore put all collections into this field. */
+const WRAPPER = '__collections__'
+
 interface DocumentOptions {
   readonly into: string
   readonly collections?: readonly string[] | undefined
@@ -19,13 +22,16 @@ export function findDocumentCollections(
   { into, collections }: DocumentOptions,
 ): Set<Row> {
   const fields = rows.filter(({ key, siblings }) => key !== undefined && siblings === undefined)
-  if (collections !== undefined) {
-    const names = collections.join() === 'none' ? [] : collections
-    return new Set(names.map((name) => findNamed(fields, name)))
+  if (collections?.join() === 'none') return new Set()
+  const wrapper = fields.find(({ key }) => key === WRAPPER)
+  if (wrapper !== undefined) {
+    const why = `its collections lie inside '${WRAPPER}'; import the output of jq .${WRAPPER}`
+    throw lineFault(file, wrapper.line, why)
   }
+  if (collections !== undefined) return new Set(collections.map((name) => findNamed(fields, name)))
   // Beside the collections of a database, there may be single records. Records of one glob are all of one kind.
-  if (into !== '*' && !fields.every(holdsOnlyObjects)) return new Set()
-  const unclear = fields.filter((row) => holdsOnlyObjects(row) && fieldsIn(row.data, 1).size > 0)
+  if (into !== '*' && !fields.every(mayHoldDocuments)) return new Set()
+  const unclear = fields.filter((row) => mayHoldDocuments(row) && listKinds(row).includes('object'))
   const [first] = unclear
   if (first === undefined) return new Set()
   const path = excerpt(into.slice(0, -1) + first.key!)
@@ -37,14 +43,21 @@ export function findDocumentCollections(
 
 function findNamed(fields: readonly Row[], name: string): Row {
   const row = fields.find(({ key }) => key === name)
-  if (row !== undefined && holdsOnlyObjects(row)) return row
-  const why = 'the file has no field of that name that holds records by their ids'
+  if (row !== undefined && mayHoldDocuments(row) && !listKinds(row).includes('null')) return row
+  const why = 'the file has no field of that name that holds only records, by their ids'
   throw skerryError('OPTION_INVALID', '--collections', name, why)
 }
 
-function holdsOnlyObjects({ data }: Row): boolean {
-  if (jsonKind(data) !== 'object') return false
-  return fieldsIn(data)
-    .values()
-    .every((value) => jsonKind(value) === 'object')
+/** An export may have null for a deleted document. */
+function mayHoldDocuments(row: Row): boolean {
+  return (
+    jsonKind(row.data) === 'object' &&
+    listKinds(row).every((kind) => kind === 'object' || kind === 'null')
+  )
+}
+
+function listKinds({ data }: Row): string[] {
+  return Array.from(fieldsIn(data).values(), (value) =>
+    value === 'null' ? value : jsonKind(value),
+  )
 }
