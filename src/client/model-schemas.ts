@@ -28,13 +28,20 @@ export function createSchemas(entries: Readonly<Record<string, Declared>>): Devi
     return data
   }
 
-  /** Lists the issues of the data that a write leaves. Of a patch, only those in the fields that it names count. */
-  function listIssues({ op, path, data }: Draft, before?: unknown): SchemaIssue[] {
+  /**
+   * Lists the issues of the data that a write leaves. A patch is partial.
+   * @param isPartial true to list only those in the fields that the write names
+   */
+  function listIssues(
+    { op, path, data }: Draft,
+    before?: unknown,
+    isPartial?: boolean,
+  ): SchemaIssue[] {
     const isPatch = op === 'patch'
     const isWritten = (issue: SchemaIssue) =>
       issue.path.reduce((part, key) => (part as Record<string, unknown>)?.[key], data) !== undefined
     return findIssues(findDeclared(path), isPatch ? applyPatch(path, before, data) : data).filter(
-      (issue) => !isPatch || isWritten(issue),
+      (issue) => !(isPatch || isPartial) || isWritten(issue),
     )
   }
 
@@ -56,17 +63,26 @@ export function createSchemas(entries: Readonly<Record<string, Declared>>): Devi
         for (const draft of suspects) {
           const { op, path } = draft
           const declared = findDeclared(path)!
-          const before = op === 'push' ? undefined : (await find(path))?.[0]
+          const found = op === 'push' ? [] : await find(path)
+          const before = found?.[0]
           if (op === 'patch' && !before) continue
           // The values of a newer version of the app must stop no edit.
           const known = jsonText(before ? findIssues(declared, before.data) : [])
           const unseen = [...listHiddenWithin(getHidden(), path), ...listMigrated(declared)]
-          const issues = listIssues(draft, before?.data).filter(
+          // An unknown entry may have fields that a read filter hides, which a `set` keeps.
+          const issues = listIssues(draft, before?.data, !found).filter(
             (issue) =>
               !known.includes(jsonText(issue)) &&
               !unseen.some((name) => name === (issue.path[0] ?? name)),
           )
-          if (issues[0]) throw createRefusal(path, issues)
+          const first = issues[0]
+          if (!first) continue
+          throw new ClientError({
+            code: 'SKERRY_SCHEMA_VIOLATED',
+            status: 400,
+            message: `'${path}' doesn't fit its schema at '${first.path.join('.')}': ${first.message}`,
+            issues,
+          })
         }
       }
     },
@@ -90,10 +106,4 @@ function listMigrated({ migrations = [] }: Declared): string[] {
   return migrations
     .flatMap((step) => ('drop' in step ? step.drop : [step.to, step.from ?? step.to]))
     .map((field) => namesOf(field)[0]!)
-}
-
-function createRefusal(path: string, issues: SchemaIssue[]): ClientError {
-  const { path: field, message: why } = issues[0]!
-  const message = `'${path}' doesn't fit its schema at '${field.join('.')}': ${why}`
-  return new ClientError({ code: 'SKERRY_SCHEMA_VIOLATED', status: 400, message, issues })
 }

@@ -21,7 +21,7 @@ const JOB = { title: 'Logo', state: 'todo', owner: 'ada' } as const
 async function offlineWith(declared: object, options: object = {}, cast: object = {}) {
   const model = defineModel<unknown>({
     'jobs/*': { schema: Job, keep: true, ...declared },
-  } as object)
+  })
   const world = await startTestNode({ model, ...options }, { users: { ada: [] }, ...cast })
   onTestFinished(() => world.close())
   const { ada } = world.users
@@ -133,6 +133,16 @@ test('a device passes a move without the field that a read filter hides', async 
   expect([await stored(1), await stored(2)]).toEqual([undefined, data])
 })
 
+test('a device passes a set over an unread entry, whose hidden fields it cannot know', async () => {
+  const read = (_path: string, { data }: { data: object }) => ({
+    data: { ...data, title: undefined },
+  })
+  const { ada, node } = await offlineWith({ keep: false }, { filters: { 'jobs/*': { read } } })
+  await ada.client.set('jobs/1', withoutTitle)
+  await ada.reconnect()
+  expect(JSON.parse(node.store.readNow('jobs/1')!.data!)).toEqual({ ...JOB, owner: null })
+})
+
 test.each([
   ['a JSON Schema', { type: 'object', required: ['title'] }],
   ['a check that throws', z.any().refine((job: typeof JOB) => job.title.length > 0)],
@@ -177,6 +187,7 @@ test('a client refuses a glob that its model lacks', async () => {
   const { sync } = connected(NOWHERE, options({}))
   await expect(sync.keep('today', [{ glob: 'jbos/*' }])).rejects.toMatchObject(MISTAKEN)
   expect(() => defineAction(model, 'jobs/*/*' as never, { run: () => [] })).toThrow('jobs/*/*')
-  expect(() => defineModel({ 'jobs/*': { kepe: true } } as never)).toThrow("'kepe'")
+  // @ts-expect-error: JavaScript has no compiler to find this.
+  expect(() => defineModel({ 'jobs/*': { kepe: true } })).toThrow("'kepe'")
   expect(() => defineModel({ 'a/{b}': {}, 'a/*': {} })).toThrow('twice')
 })
