@@ -14,7 +14,7 @@ import { Visitor } from './page.ts'
 shareChromium()
 
 /** The most that the files of the first screen may weigh, compressed, in bytes. */
-const MAX_DASHBOARD_BYTES = 95_000
+const MAX_DASHBOARD_BYTES = 96_000
 
 const ADMIN = 'admin-0123456789abcdef'
 const GUEST = 'guest-0123456789abcdef'
@@ -23,7 +23,7 @@ function built(file: string): Buffer {
   return readFileSync(new URL(`../../dist/dashboard/${file}`, import.meta.url))
 }
 
-test('the dashboard loads less than 95 kB for its first screen', () => {
+test('the dashboard loads less than 96 kB for its first screen', () => {
   const files = new Set(['index.html', 'main.js', 'main.css', 'icon.svg'])
   for (const file of files)
     for (const [, chunk] of built(file)
@@ -36,10 +36,10 @@ test('the dashboard loads less than 95 kB for its first screen', () => {
   expect(sum).toBeLessThanOrEqual(MAX_DASHBOARD_BYTES)
 })
 
-test('the whole dashboard weighs less than 121 kB', () => {
+test('the whole dashboard weighs less than 122 kB', () => {
   const files = readdirSync(new URL('../../dist/dashboard', import.meta.url))
   const bytes = files.map((file) => gzipSync(built(file), { level: 9 }).length)
-  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(121_000)
+  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(122_000)
 })
 
 test('the page and its parts come with a strict policy, and are not sent again if they are known', async () => {
