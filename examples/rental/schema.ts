@@ -1,6 +1,6 @@
 // The shape of the data. The page and the node share it.
 import { defineModel, type ModelPaths } from 'skerry/client'
-import { z } from 'zod'
+import * as z from 'zod'
 
 export const DAY_MS = 86_400_000
 
