@@ -476,8 +476,11 @@ test('after an empty start, the copy of a call needs --trust like its effects, a
   await device.visit(node)
   await node.startEmpty()
   await device.visit(node)
-  const skipped = /^skipped\tbook\/.*call of an action[^]*plausible, add: --trust ada$/m
-  expect(await node.recover()).toMatchObject(said(1, skipped))
+  const untrusted = await node.recover()
+  expect(untrusted).toMatchObject(said(1, /^skipped\tbook\/.*call of an action.*need --trust/m))
+  // While a lost call is missing, the command names the flag but does not advise it.
+  expect(untrusted).toMatchObject(said(1, /At least 1 lost call/))
+  expect(untrusted).not.toMatchObject(said(1, /add: --trust/))
   expect(await node.state.keys()).toEqual([])
   const added = /lacks the key.*\nDone: 3 added, 1 skipped\.[^]*Recovered entries pass no action/
   const trusted = await node.recover('--trust', 'ada')

@@ -82,12 +82,11 @@ test('autoSyncOnStart: without it a node fetches at the first sign of news, not 
   await shows(node, { 'users/1': '1' })
 })
 
-test('beforeRead: a read does not wait, and makes the node poll for changes', async () => {
+test('beforeRead: a read makes the node poll for changes', async () => {
   const leader = await runningNode(QUIET)
   const node = await runningNode({ ...QUIET, leader: leader.url, autoSyncOnStart: false })
   await leader.state.text.set('users/1', '1')
-  expect((await fetch(`${node.url}/users/1`)).status).toBe(503)
-  await shows(node, { 'users/1': '1' })
+  expect(await (await fetch(`${node.url}/users/1`)).json()).toMatchObject({ data: 1 })
   // The same for whoever reads a store by other means.
   const own = await memoryStore()
   const other = await createServer({
