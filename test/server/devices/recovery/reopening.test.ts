@@ -127,6 +127,8 @@ test('a node that knows devices waits for one of its last run, for 30 s at most'
   const [ada, bob] = [deviceOf('ada'), deviceOf('bob')]
   await writeOn(bob, shop)
   await shop.start()
+  // A run that stops at once may not have reached the bucket. Bob's would then be the last one there.
+  await shop.sell('second')
   await writeOn(ada, shop)
   await shop.server.close()
   await shop.burn()
@@ -134,14 +136,14 @@ test('a node that knows devices waits for one of its last run, for 30 s at most'
   await expect(shop.sell('early')).rejects.toThrow('Try again in half a minute')
   expect(await shop.status()).toContain('No command is needed')
   await writeOn(ada, shop)
-  expect(await shop.sell('second')).toBe(2)
+  expect(await shop.sell('third')).toBe(3)
 
   await shop.ask('backup', '--now')
   await shop.server.close()
   await shop.burn()
   expect(shop.pause).toBe('device')
   shop.timers.fire(30_000)
-  expect(await shop.sell('third')).toBe(3)
+  expect(await shop.sell('fourth')).toBe(4)
 })
 
 test('a device that has seen calls during an outage of the bucket pauses the reopened node', async () => {
