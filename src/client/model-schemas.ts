@@ -96,7 +96,7 @@ function findIssues(declared: Declared | undefined, data: unknown): SchemaIssue[
     if (!('then' in outcome)) return plainIssues(outcome.issues ?? [])
     outcome.catch(() => undefined)
   } catch {
-    // See above.
+    // The node runs the same check, and reports this error.
   }
   return []
 }

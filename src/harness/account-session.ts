@@ -1,4 +1,4 @@
-// Apart from its code, whose types need Better Auth.
+// This type is not in `test-accounts.ts`, whose types need Better Auth. Apps without accounts don't install that.
 
 /** A user's session with Better Auth, as in one browser. */
 export interface AccountSession {

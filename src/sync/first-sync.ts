@@ -1,4 +1,5 @@
 import { pack } from '../core/codec.ts'
+import { Deferred } from '../core/deferred.ts'
 import type { CancelTimer, Env } from '../core/env.ts'
 import { intersect } from '../core/path.ts'
 import { RECORD } from '../store/records.ts'
@@ -37,7 +38,7 @@ export class FirstSync {
   readonly #failed: (error: unknown) => void
   #awaited: readonly Upstream[]
   #cancelPoll: CancelTimer | undefined
-  #grace: { readonly ended: PromiseWithResolvers<void>; readonly cancel: CancelTimer } | undefined
+  #grace: { readonly ended: Deferred<void>; readonly cancel: CancelTimer } | undefined
 
   /** @param failed called if the store can't be read or written in the background */
   constructor(
@@ -68,7 +69,7 @@ export class FirstSync {
   start(): void {
     if (this.#awaited.length === 0) return
     const cancel = this.#env.setTimer(GRACE_MS, () => this.#endGrace())
-    this.#grace = { ended: Promise.withResolvers(), cancel }
+    this.#grace = { ended: new Deferred(), cancel }
     this.#poll()
   }
 
