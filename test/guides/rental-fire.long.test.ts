@@ -2,6 +2,8 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runAction } from '../../src/client.ts'
+import { Catalog } from '../../src/features/backup/continuous/catalog.ts'
+import { S3Bucket } from '../../src/features/backup/server/s3-bucket.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { connected } from '../client/connected.ts'
@@ -37,6 +39,11 @@ test('the rental app loses its machine under load, and sells again after one com
     })
   const first = await start('0')
   const url = new URL(/Open (\S+)/.exec(first.output())![1]!)
+  // Until its first base is stored, a node has no backup, and waits for nothing.
+  const bucket = new S3Bucket(to, s3.environment())
+  onTestFinished(() => bucket.close())
+  const listBases = async () => (await new Catalog(bucket).listRuns()).flatMap(({ bases }) => bases)
+  await expect.poll(listBases, { ...PATIENT, interval: 200 }).toHaveLength(1)
 
   /** The number that any clerk has seen on each invoice. */
   const seen = new Map<string, Set<number>>()
@@ -95,7 +102,7 @@ test('the rental app loses its machine under load, and sells again after one com
     join(cwd, 'rental/tokens.json'),
   ]
   const restored = await run(['restore', to, '--identity', identity, ...paths], s3.environment())
-  expect(restored).toMatchObject({ code: 0 })
+  expect(restored.code, restored.stderr).toBe(0)
   await start(url.port)
   goal += 2 * SALES
   await Promise.all(clerks.map((clerk) => clerk.signInAgain().then(clerk.keepSelling)))
