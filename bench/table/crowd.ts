@@ -15,7 +15,7 @@ const BATCH = 1000
 /** Measures a restarted node's processor time until all devices have caught up. Each keeps its own entries by `where`. */
 export async function* crowd(): AsyncGenerator<Row> {
   yield {
-    question: `${USERS} users with their own \`where\` return after a restart: processor`,
+    question: `${USERS} users with their own \`where\` return after a crash: processor`,
     ...{ entries: ENTRIES, ours: await returnMs(), unit: 'ms' },
     peers: [{ name: 'with an index', value: await returnMs('--index', 'stops/*=driver') }],
     goal: { bound: '≤', value: 3 },
@@ -44,7 +44,8 @@ async function returnMs(...options: string[]): Promise<number> {
   const caughtUp = () => Promise.all(devices.map(({ sync }) => sync.caughtUp()))
   try {
     await caughtUp()
-    node = await node.restart()
+    // A clean stop would save the lists' hash trees, and nothing would be read.
+    node = await node.restart('SIGKILL')
     const ms = await mainThreadMs(node.pid, caughtUp)
     for (const [driver, device] of devices.entries()) {
       const { length } = await device.list('stops/*', { where: { driver } })

@@ -14,6 +14,8 @@ import { passTime } from '../rules/time.ts'
 
 export interface SceneOptions extends Partial<StateOptions> {
   readonly env?: VirtualEnv
+  /** The engine of an earlier scene, to restart on. */
+  readonly engine?: MemoryEngine
   /** The number of earlier versions to keep of each path. */
   readonly versions?: number
   /** Adds options that need the store. */
@@ -24,9 +26,9 @@ await loadValidators()
 
 /** A state in simulated time, whose store deletes more than two entries by a range delete. */
 export async function scene(options: SceneOptions = {}) {
-  const { env = new VirtualEnv(), versions = 0, attach } = options
+  const { env = new VirtualEnv(), engine = new MemoryEngine(), versions = 0, attach } = options
   Object.assign(env, { newAsyncScope })
-  const [engine, hookFailed] = [new MemoryEngine(), vi.fn<(failure: HookFailure) => void>()]
+  const hookFailed = vi.fn<(failure: HookFailure) => void>()
   const history = new HistoryRetention({ '**': versions }, {})
   const store = await LocalStore.open(engine, env, { nodeId: 'own', deletesPerStep: 2, history })
   const watch = vi.spyOn(store, 'watch')
