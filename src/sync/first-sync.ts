@@ -14,7 +14,7 @@ import type { Sync } from './sync.ts'
 /** How often a server of a shared store checks whether the server that runs the links has synced. */
 const POLL_MS = 1000
 /** How long after its start a node lets reads wait for the first sync. */
-const GRACE_MS = 5000
+export const GRACE_MS = 5000
 
 /** A leader of this node, or of some of its shared patterns. */
 export interface Upstream {

@@ -1,8 +1,11 @@
 // A follower that has never synced can't tell that an entry is missing. Each way to ask is tried here.
 import { expect, onTestFinished, test } from 'vitest'
 import { type ClientOptions, defineAction, runAction } from '../../src/client.ts'
+import type { Env } from '../../src/core/env.ts'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { RECORD } from '../../src/store/records.ts'
+import { GRACE_MS } from '../../src/sync/first-sync.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { connected, untilOnline } from '../client/connected.ts'
@@ -26,13 +29,36 @@ const actions: ServerOptions['actions'] = {
   'book/*': { run: (_read, _args, { id }) => [{ op: 'set', path: `bookings/${id}`, data: 1 }] },
 }
 
+/** Creates a clock on which the timers of the grace period's length run out only by `endGrace`. */
+function holdGrace() {
+  const held = new Set<() => void>()
+  const env: Env = {
+    ...machineEnv,
+    setTimer(delayMs, callback) {
+      if (delayMs !== GRACE_MS) return machineEnv.setTimer(delayMs, callback)
+      const run = () => held.delete(run) && callback()
+      held.add(run)
+      return () => held.delete(run)
+    },
+  }
+  return { env, endGrace: () => [...held].forEach((run) => run()) }
+}
+
+/** Starts a follower whose reads no longer wait for its first sync. */
+async function followerAfterGrace(options: ServerOptions): Promise<Server> {
+  const { env, endGrace } = holdGrace()
+  const node = await runningNode(options, env)
+  endGrace()
+  return node
+}
+
 /** An office with settings, and a new shop whose line to it is cut. */
 async function unlinkedShop(options: ServerOptions = {}, officeOptions: ServerOptions = {}) {
   const office = await runningNode(officeOptions)
   await office.state.set('settings', { vat: 25 })
   const line = await lineTo(office)
   line.cut()
-  const shop = await runningNode({ leader: line.url, ...options })
+  const shop = await followerAfterGrace({ leader: line.url, ...options })
   return { office, line, shop }
 }
 
@@ -115,7 +141,7 @@ test('no interface says that an entry is missing before the first sync, so no se
 test('reads right after the start of a new follower wait for its first sync', async () => {
   const office = await runningNode()
   await office.state.set('rates/vat', 25)
-  const { state } = await runningNode({ leader: office.url })
+  const { state } = await runningNode({ leader: office.url }, holdGrace().env)
   const reads = [
     state.get('rates/vat'),
     state.list('rates/*'),
@@ -149,7 +175,7 @@ test('a new follower takes plain writes, and answers for its own entries and pat
 })
 
 test('a device that keeps a list follows its deletes at a new follower', async () => {
-  const shop = await runningNode({ leader: NOWHERE })
+  const shop = await followerAfterGrace({ leader: NOWHERE })
   await shop.state.set('sales/1', 280)
   const till = connected(shop.url, { offline: true, keep: ['sales/*'] })
   await till.sync.caughtUp()
@@ -190,7 +216,8 @@ test('a device takes no entry for missing by a list from before the first sync, 
 
 test('a hidden entry gets the error of a missing one', async () => {
   const rights = [{ verbs: ['read'], paths: ['wages/*'], where: { of: '{sub}' } }]
-  const shop = await runningNode({ leader: NOWHERE, tokenFile: await tokenFileOf({ ada: rights }) })
+  const tokenFile = await tokenFileOf({ ada: rights })
+  const shop = await followerAfterGrace({ leader: NOWHERE, tokenFile })
   await shop.state.set('wages/1', { of: 'bob' })
   const ada = new Caller(shop, 'ada')
   const missing = await ada.ask('GET', '/wages/2')
@@ -222,9 +249,11 @@ async function runOn(
   work: (node: Server) => unknown,
   create = createServer,
 ) {
-  const node = await create({ port: 0, ...options })
+  const { env, endGrace } = holdGrace()
+  const node = await create({ port: 0, ...options }, env)
   onTestFinished(() => node.close())
   await node.listen()
+  endGrace()
   await work(node)
   await node.close()
 }
