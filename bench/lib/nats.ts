@@ -11,6 +11,8 @@ const MAX_PULL_RETRIES = 1000
 /** The time that the servers may take to find each other and agree on a leader. */
 const CLUSTER_MS = 30_000
 
+let clients = 0
+
 /** Some NATS servers with a bucket of keys and values that each of them has, and syncs at each write. */
 export interface NatsServers {
   readonly ports: readonly number[]
@@ -58,6 +60,8 @@ function configuration(of: { n: number; port: number; dir: string; routes: reado
 /** As much of the protocol of NATS as a bucket and a stream take. */
 export class NatsClient {
   readonly #socket: Socket
+  /** Ends the subjects that this client listens to, or each client would get the replies to all. */
+  readonly #id = ++clients
   readonly #waiting = new Map<string, (text: string) => void>()
   #watcher: (text: string, reply?: string) => void = () => undefined
   #repeatPull: () => void = () => undefined
@@ -68,7 +72,7 @@ export class NatsClient {
     this.#socket = socket
     socket.setEncoding('latin1').on('data', (text: string) => this.#read(text))
     socket.write('CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n')
-    socket.write('SUB inbox.* 1\r\nSUB watched 2\r\n')
+    socket.write(`SUB inbox.*.${this.#id} 1\r\nSUB watched.${this.#id} 2\r\n`)
   }
 
   static async connect(port: number): Promise<NatsClient> {
@@ -103,7 +107,7 @@ export class NatsClient {
   async watch(listener: (value: string) => void): Promise<void> {
     this.#watcher = listener
     const config = {
-      ...{ deliver_subject: 'watched', deliver_policy: 'new', ack_policy: 'none' },
+      ...{ deliver_subject: `watched.${this.#id}`, deliver_policy: 'new', ack_policy: 'none' },
       ...{ mem_storage: true, num_replicas: 1 },
     }
     const request = JSON.stringify({ stream_name: STREAM, config })
@@ -123,8 +127,8 @@ export class NatsClient {
       this.#watcher = (_text, reply) => {
         if (reply !== undefined && replies.push(reply) === batch) resolve(replies)
       }
-      const send = () =>
-        this.#publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, 'watched', `${batch}`)
+      const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`
+      const send = () => this.publish(subject, `${batch}`, `watched.${this.#id}`)
       // A new consumer can be confirmed before this server knows which other one runs it.
       this.#repeatPull = () => {
         if (++retries <= MAX_PULL_RETRIES) setTimeout(send, 10)
@@ -146,18 +150,18 @@ export class NatsClient {
     if (answer.includes('"error"')) throw new Error(answer)
   }
 
+  publish(subject: string, text: string, reply = ''): void {
+    this.#socket.write(`PUB ${subject} ${reply} ${text.length}\r\n${text}\r\n`)
+  }
+
   close(): void {
     this.#socket.destroy()
   }
 
   #ask(subject: string, text: string): Promise<string> {
-    const inbox = `inbox.${++this.#lastId}`
-    this.#publish(subject, inbox, text)
+    const inbox = `inbox.${++this.#lastId}.${this.#id}`
+    this.publish(subject, text, inbox)
     return new Promise((resolve) => this.#waiting.set(inbox, resolve))
-  }
-
-  #publish(subject: string, reply: string, text: string): void {
-    this.#socket.write(`PUB ${subject} ${reply} ${text.length}\r\n${text}\r\n`)
   }
 
   #read(text: string): void {
