@@ -64,7 +64,14 @@ function prepare(setting: Setting) {
   const needs = requirements(level, [local, ...placement.replicas], replicationFactor)
   const { replicas, spares } = placement
   const intended = [local, ...replicas] as const
-  const plan = { intended, spares, requirements: needs, replicationFactor, isPossible: true }
+  const plan = {
+    intended,
+    name: '',
+    spares,
+    requirements: needs,
+    replicationFactor,
+    isPossible: true,
+  }
   return { ...setting, plan }
 }
 
