@@ -155,7 +155,7 @@ class Cursor {
       digests,
       subject,
       most,
-      unless,
+      unless: this.#hasBegun ? undefined : unless,
       ...(poll && {
         from: poll.recent > this.#from ? poll.recent : this.#from,
         since: poll.marks.get(this.id) ?? '',
