@@ -96,13 +96,13 @@ test('a mark yields all keys since, until the log has forgotten any of them', as
   const marks = new WriteMarks(new VirtualEnv())
   const write = async (count: number) => {
     const done = Promise.resolve()
-    for (let n = 0; n < count; n++) marks.written(String(n), done)
+    for (let n = 0; n < count; n++) marks.written(String(n), '1', done)
     await done
     return marks.mark()
   }
   const [first, second, third] = [marks.mark(), await write(RECENT_KEYS), await write(RECENT_KEYS)]
   await write(1)
-  const counts = [first, second, third, ''].map((mark) => marks.keysSince(mark)?.length)
+  const counts = [first, second, third, ''].map((mark) => marks.listSince(mark)?.length)
   expect(counts).toEqual([undefined, RECENT_KEYS + 1, 1, undefined])
 })
 

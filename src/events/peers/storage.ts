@@ -1,3 +1,4 @@
+import { murmur3 } from '../../cluster/ring/hash.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { scanJson } from '../../core/json-scan.ts'
@@ -54,6 +55,8 @@ export interface ReplicaRange {
   readonly since?: string | undefined
   /** A lower first key. It replaces `from` at a node that knows exactly which events it has stored after `since`. */
   readonly lateFrom?: string | undefined
+  /** With `since`: the node may send a short checksum of each event in place of its text. */
+  readonly checksums?: boolean | undefined
   /** The digest of the reader's own events in this range. A node with exactly those may answer with no rows. */
   readonly unless?: string | undefined
 }
@@ -68,6 +71,11 @@ export function standInFor(text: string, env: Env): string {
 
 export function isStandIn(value: string): boolean {
   return value.startsWith('#')
+}
+
+/** Computes what a node sends for an event if it is asked for `checksums`. JSON never starts with `=`. */
+export function checksumEvent(text: string): string {
+  return `=${murmur3(text)}`
 }
 
 /** The key of an event with its JSON text, or with the digest of that text. */

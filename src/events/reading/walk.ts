@@ -7,7 +7,7 @@ export interface WalkSource {
   /** See `ReplicaStore.digestOf`. Only the local node has it. */
   digestOf?(rows: readonly ReplicaRow[]): string | undefined
   /** Only the local node has it. */
-  readonly store?: Pick<ReplicaStore, 'hourDigest' | 'damaged'>
+  readonly store?: Pick<ReplicaStore, 'hourDigest' | 'damaged' | 'readReplica'>
 }
 
 export interface Held {
