@@ -127,6 +127,7 @@ export class ProgressCopy {
     return {
       handled,
       position: progress.saved,
+      newest: progress.newest ?? '',
       copy: progress.copyState,
       runs,
       ...backlog,

@@ -7,6 +7,7 @@ import type { ShareStatus } from '../peers/consumer-status.ts'
 import type { PeerBook } from '../peers/peers.ts'
 import type { Poll } from '../reading/walk.ts'
 import type { ClaimedText, Pages } from './delivery.ts'
+import { PageMerges } from './page-merges.ts'
 import type { CopyUser, ProgressCopy } from './progress-copy.ts'
 import type { ScanOptions, StoredText } from '../reading/reader.ts'
 import { parseName } from './runs.ts'
@@ -48,6 +49,7 @@ export class Share implements CopyUser {
   hasResumed = false
   readonly #host: ShareHost
   readonly #worker: Worker
+  readonly #merges: PageMerges
   /** The events that were read and are not known to be handled, with the last recheck that has seen each. */
   readonly #waiting = new Map<string, { readonly jobKey: string; readonly recheck: number }>()
   /** From this key on, waiting events did not fit into the map. */
@@ -70,6 +72,7 @@ export class Share implements CopyUser {
     this.#host = host
     this.copy = copy
     this.#worker = worker
+    this.#merges = new PageMerges(copy, worker, host.peers)
     this.by = by
     this.#countMembersAt = host.env.monotonicMs() + START_MS
     this.#ownedAt = host.env.monotonicMs()
@@ -130,7 +133,8 @@ export class Share implements CopyUser {
     this.hasResumed = true
     if (this.#fraction > 0) this.#ownedAt = nowMs
     if (nowMs >= this.#syncAt || this.copy.blocked !== undefined) {
-      const { replies, silent } = await this.copy.merge([...this.#waiting.keys()])
+      this.#merges.reset()
+      const { replies, silent } = await this.#merges.merge([...this.#waiting.keys()])
       await this.copy.progress.setBacklogFrom(this.waitingFrom)
       this.#syncAt = nowMs + SYNC_MS
       this.#unattendedKeys = this.#worker.countUnattendedKeys()
@@ -157,6 +161,7 @@ export class Share implements CopyUser {
 
   beginRecheck(): void {
     this.#recheck++
+    this.#merges.reset()
     this.unhandledFrom = PREFIX_END
   }
 
@@ -267,7 +272,7 @@ export class Share implements CopyUser {
       return { key, text, jobKey, epoch: this.#worker.epochOf(jobKey) }
     })
     if (events.length === 0) return []
-    await this.copy.merge(events.map(({ key }) => key))
+    await this.#merges.merge(events.map(({ key }) => key))
     const unhandled = events.filter(isUnhandled)
     for (const { key, jobKey } of unhandled) {
       this.unhandledFrom = lower(this.unhandledFrom, key)

@@ -42,6 +42,8 @@ export interface ProgressReply {
   /** The answer to `check` or `listFrom`. */
   readonly handled: readonly string[]
   readonly position?: Position | undefined
+  /** A key at or above all that the member has saved as handled; empty if there are none. Absent up to 0.9.0. */
+  readonly newest?: string | undefined
   /** Absent if the member has no shared progress under this name. */
   readonly copy?: CopyState | undefined
   /** Absent if the member does not run the consumer. */
@@ -68,13 +70,13 @@ export function isProgressCall(value: unknown): value is ProgressCall {
 
 export function isProgressReply(value: unknown): value is ProgressReply {
   if (!isObject(value)) return false
-  const { handled, position, copy, runs, backlogFrom = '', linkedWith = [] } = value
+  const { handled, position, newest = '', copy, runs, backlogFrom = '', linkedWith = [] } = value
   return (
     areKeys(handled) &&
     (position === undefined || isPosition(position)) &&
     (copy === undefined || copy === 'partial' || copy === 'full') &&
     (runs === undefined || isMode(runs)) &&
-    areKeys([backlogFrom]) &&
+    areKeys([newest, backlogFrom]) &&
     Array.isArray(linkedWith) &&
     linkedWith.every((id) => typeof id === 'string')
   )
