@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { HttpTransport } from '../../src/events/http/transport.ts'
 import { keyAt } from '../../src/events/log/key.ts'
 import { runningNode } from '../server/running.ts'
@@ -33,6 +33,19 @@ test.each([
   const replica = { key: 'k', text: '1'.repeat(size) }
   await Promise.all(Array.from({ length }, () => sender.put(peer, replica)))
   expect(sizes.sort((a, b) => b - a)).toEqual(requests)
+})
+
+test('a batch is encoded once for all its peers, and the next one anew', async () => {
+  const sender = transport()
+  const received: unknown[] = []
+  const peer = await peerThat((rows) => received.push(...rows) && [null])
+  const batch = [{ key: 'k', text: '1' }]
+  const encode = vi.spyOn(batch, 'map')
+  await Promise.all(['b', 'c'].map((id) => sender.putMany({ ...peer, id }, batch)))
+  expect(encode).toHaveBeenCalledOnce()
+  batch[0] = { key: 'l', text: '2' }
+  await sender.putMany(peer, batch)
+  expect(received.join(' ')).toBe('k,1 k,1 l,2')
 })
 
 test.each([
