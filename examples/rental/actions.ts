@@ -1,27 +1,52 @@
 // The rules of the business. A device runs them to show their result at once, and the node decides.
-import { type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
-import { Call, CustomerChange, DAY_MS, ItemChange, model, type Paths, Request } from './schema.ts'
+import { type ActionCall, type ActionWrite, defineAction, type TypedReads } from 'skerry/client'
+import type * as z from 'zod'
+import { getReminderTime } from './calendar.ts'
+import {
+  Call,
+  CustomerChange,
+  DAY_MS,
+  ItemChange,
+  model,
+  money,
+  type Paths,
+  Request,
+} from './schema.ts'
 
 export const book = defineAction(model, 'companies/{company}/calls/book/*', {
   schema: Request,
-  async run(read, { id, customer, item, from, to }, call) {
-    const at = `companies/${call.params.company}` as const
-    if (await read.get(`${at}/bookings/${id}`)) call.refuse('this id is taken')
-    if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('there is no such customer')
-    const { data } = (await read.get(`${at}/items/${item}`)) ?? call.refuse('there is no such item')
-    const where = { item, from: { lte: to }, to: { gte: from } }
-    const [clash] = await read.list(`${at}/bookings/*`, { where, limit: 1 })
-    if (clash) call.refuse(`${data.name} is booked from ${clash.data.from} to ${clash.data.to}`)
-    const cents = data.centsPerDay * ((Date.parse(to) - Date.parse(from)) / DAY_MS + 1)
-    const booking = { customer, item, from, to, cents, isInvoiced: false }
-    const dueAt = Date.parse(from) - DAY_MS
-    const reminder = { op: 'set', path: `${at}/reminders/${id}`, data: { dueAt } } as const
+  // A device shows no reminder, so it leaves that to the node.
+  guess: async (read, request, call) => [await bookingWrite(read, request, call)],
+  async run(read, request, call) {
+    const { company } = call.params
+    // If this time has passed, as for a booking that begins tomorrow, the reminder is due at once.
+    const dueAt = getReminderTime(company, request.from)
     return [
-      { op: 'set', path: `${at}/bookings/${id}`, data: booking },
-      ...(dueAt > call.now ? [reminder] : []),
+      await bookingWrite(read, request, call),
+      { op: 'set', path: `companies/${company}/reminders/${request.id}`, data: { dueAt } },
     ]
   },
 })
+
+/** Makes a booking at the price that the clerk saw, or refuses it. */
+async function bookingWrite(
+  read: TypedReads<Paths>,
+  { id, customer, item, from, to, centsPerDay }: z.infer<typeof Request>,
+  call: ActionCall & { params: { company: string } },
+): Promise<ActionWrite<Paths>> {
+  const at = `companies/${call.params.company}` as const
+  if (await read.get(`${at}/bookings/${id}`)) call.refuse('this id is taken')
+  if (!(await read.get(`${at}/customers/${customer}`))) call.refuse('there is no such customer')
+  const { data } = (await read.get(`${at}/items/${item}`)) ?? call.refuse('there is no such item')
+  const where = { item, from: { lte: to }, to: { gte: from } }
+  const [clash] = await read.list(`${at}/bookings/*`, { where, limit: 1 })
+  if (clash) call.refuse(`${data.name} is booked from ${clash.data.from} to ${clash.data.to}`)
+  if (data.centsPerDay !== centsPerDay)
+    call.refuse(`the price is now ${money(data.centsPerDay)} a day, not ${money(centsPerDay)}`)
+  const cents = centsPerDay * ((Date.parse(to) - Date.parse(from)) / DAY_MS + 1)
+  const booking = { customer, item, from, to, cents, isInvoiced: false }
+  return { op: 'set', path: `${at}/bookings/${id}`, data: booking }
+}
 
 export const cancel = defineAction(model, 'companies/{company}/calls/cancel/*', {
   schema: Call,

@@ -5,8 +5,11 @@ interface Field<Name> {
   readonly name: Name
   readonly label: string
   readonly type?: string
-  readonly options?: readonly { id: string; name: string }[]
+  readonly options?: readonly { id: string; title: string }[]
 }
+
+const findProblem = (error: ClientError | undefined, field: string) =>
+  error?.issues?.find(({ path }) => path[0] === field)?.message
 
 interface FormProps<Name extends string> {
   readonly button: string
@@ -18,11 +21,17 @@ interface FormProps<Name extends string> {
   readonly send: (values: Record<Name, string>) => Promise<unknown>
 }
 
-/** Shows each problem that zod or the node has found beside its field. A refusal that the device holds has a notice instead. */
+/** Shows each problem that zod or the node has found beside its field, until the user changes the form. */
 export function Form<Name extends string>(props: FormProps<Name>) {
   const { button, fields = [], initial, question, send } = props
   const [error, setError] = useState<ClientError>()
   const [isSending, setSending] = useState(false)
+  function report(error: ClientError) {
+    const isOfField = fields.some(({ name }) => findProblem(error, name))
+    if (isOfField) setError(error)
+    // A message in the page would outlast its cause. A refusal that the device holds has a notice.
+    else if (!error.held) alert(error.message)
+  }
   function submit(event: SubmitEvent<HTMLFormElement>) {
     event.preventDefault()
     if (question && !confirm(question)) return
@@ -30,31 +39,30 @@ export function Form<Name extends string>(props: FormProps<Name>) {
     setError(undefined)
     setSending(true)
     send(Object.fromEntries(new FormData(form)) as Record<Name, string>)
-      .then(() => form.reset(), setError)
+      .then(() => form.reset(), report)
       .finally(() => setSending(false))
   }
   return (
-    <form onSubmit={submit} aria-label={button}>
+    <form onSubmit={submit} onChange={() => setError(undefined)} aria-label={button}>
       {fields.map(({ name, label, type, options }) => (
         <label key={name}>
           {label}
           {options ? (
             <select name={name} disabled={isSending}>
               <option />
-              {options.map(({ id, name }) => (
+              {options.map(({ id, title }) => (
                 <option key={id} value={id}>
-                  {name}
+                  {title}
                 </option>
               ))}
             </select>
           ) : (
             <input name={name} type={type} defaultValue={initial?.[name]} disabled={isSending} />
           )}
-          <em>{error?.issues?.find(({ path }) => path[0] === name)?.message}</em>
+          <em>{findProblem(error, name)}</em>
         </label>
       ))}
       <button disabled={isSending}>{button}</button>
-      {error && !error.issues?.length && !error.held && <em role="alert">{error.message}</em>}
     </form>
   )
 }

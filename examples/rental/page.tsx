@@ -13,6 +13,7 @@ import {
 } from './actions.ts'
 import { client, collectionsOf, signOut } from './client.ts'
 import { Edit, Form } from './form.tsx'
+import { money } from './schema.ts'
 
 const NAME = { name: 'name', label: 'Name' } as const
 const PRICE = { name: 'centsPerDay', label: 'Cents a day', type: 'number' } as const
@@ -22,12 +23,19 @@ const readItem = ({ name, centsPerDay }: { name: string; centsPerDay: string }) 
   centsPerDay: Number(centsPerDay),
 })
 
-const money = (cents: number) => (cents / 100).toFixed(2)
+type Named = { id: string; name: string }
 
-type Named = { name: string } | undefined
+/** Numbers the entries that have the same name. Pushed ids sort by age, so the oldest is first. */
+function distinguish(list: readonly Named[], id: string, name: string): string {
+  const ids = list.filter((each) => each.name === name).map((each) => each.id)
+  return ids.length > 1 ? `${name} (${ids.sort().indexOf(id) + 1})` : name
+}
 
-const labelOf = (days: { from: string; to: string }, item: Named, customer: Named) =>
-  `${item?.name ?? '(no item)'} for ${customer?.name ?? '(no customer)'}, ${days.from} to ${days.to}`
+const labelOf = (
+  days: { from: string; to: string },
+  item = '(no item)',
+  customer = '(no customer)',
+) => `${item} for ${customer}, ${days.from} to ${days.to}`
 
 function App() {
   const { principal, roles, online, pending, unsent, refused, stranded, lastError } =
@@ -100,7 +108,7 @@ function Company({ company }: { company: string }) {
         .orderBy((row) => row.booking.data.from, 'desc'),
   })
   // The device lists a refused entry too, but nobody could book it.
-  const { data: items } = useLiveQuery({
+  const { data: itemRows } = useLiveQuery({
     query: (query) =>
       query
         .from({ item: all.items })
@@ -112,7 +120,7 @@ function Company({ company }: { company: string }) {
         }))
         .orderBy(({ item }) => item.data.name),
   })
-  const { data: customers } = useLiveQuery({
+  const { data: customerRows } = useLiveQuery({
     query: (query) =>
       query
         .from({ customer: all.customers })
@@ -126,6 +134,11 @@ function Company({ company }: { company: string }) {
         }))
         .orderBy(({ customer }) => customer.data.name),
   })
+  const items = itemRows.map((row) => ({ ...row, title: distinguish(itemRows, row.id, row.name) }))
+  const customers = customerRows.map((row) => ({
+    ...row,
+    title: distinguish(customerRows, row.id, row.name),
+  }))
   return (
     <section aria-label={company}>
       <h1>{company}</h1>
@@ -136,20 +149,36 @@ function Company({ company }: { company: string }) {
         button="Book"
         fields={[
           { name: 'customer', label: 'Customer', options: customers },
-          { name: 'item', label: 'Item', options: items },
+          {
+            name: 'item',
+            label: 'Item',
+            options: items.map(({ id, title, centsPerDay }) => ({
+              id,
+              title: `${title}, ${money(centsPerDay)} a day`,
+            })),
+          },
           { name: 'from', label: 'First day', type: 'date' },
           { name: 'to', label: 'Last day', type: 'date' },
         ]}
         send={(values) => {
           const item = items.find(({ id }) => id === values.item)
           const customer = customers.find(({ id }) => id === values.customer)
-          const label = `Book ${labelOf(values, item, customer)}`
-          return client.call(book, { company }, { ...values, id: crypto.randomUUID(), label })
+          const label = `Book ${labelOf(values, item?.title, customer?.title)}`
+          const centsPerDay = item?.centsPerDay ?? 0
+          return client.call(
+            book,
+            { company },
+            { ...values, centsPerDay, id: crypto.randomUUID(), label },
+          )
         }}
       />
       <ul aria-label="Bookings">
         {bookings.map(({ booking: { index: id, data, pending }, customer, item, bill }) => {
-          const label = labelOf(data, item?.data, customer?.data)
+          const label = labelOf(
+            data,
+            item && distinguish(items, item.index, item.data.name),
+            customer && distinguish(customers, customer.index, customer.data.name),
+          )
           return (
             <li key={id} className={pending && 'pending'}>
               <span>
@@ -176,23 +205,25 @@ function Company({ company }: { company: string }) {
       </ul>
       <h2>Customers</h2>
       <ul aria-label="Customers">
-        {customers.map(({ id, name, cents }) => (
+        {customers.map(({ id, name, title, cents }) => (
           <li key={id}>
             <span>
-              {name}: {money(cents)} invoiced
+              {title}: {money(cents)} invoiced
             </span>
             <Edit
               fields={[NAME]}
               data={{ name }}
               send={(values, before) => {
-                const label = `Rename ${before.name} to ${values.name}`
+                const label = `Rename ${title} to ${values.name}`
                 return client.call(changeCustomer, { company }, { ...values, id, before, label })
               }}
             />
             <Form
               button="Remove"
-              question={`Remove ${name}?`}
-              send={() => client.call(removeCustomer, { company }, { id, label: `Remove ${name}` })}
+              question={`Remove ${title}?`}
+              send={() =>
+                client.call(removeCustomer, { company }, { id, label: `Remove ${title}` })
+              }
             />
           </li>
         ))}
@@ -204,24 +235,24 @@ function Company({ company }: { company: string }) {
       />
       <h2>Items</h2>
       <ul aria-label="Items">
-        {items.map(({ id, name, centsPerDay }) => (
+        {items.map(({ id, name, title, centsPerDay }) => (
           <li key={id}>
             <span>
-              {name}: {money(centsPerDay)} a day
+              {title}: {money(centsPerDay)} a day
             </span>
             <Edit
               fields={[NAME, PRICE]}
               data={{ name, centsPerDay }}
               send={(values, before) => {
                 const item = readItem(values)
-                const label = `Change ${before.name} to ${item.name}, ${money(item.centsPerDay)} a day`
+                const label = `Change ${title} to ${item.name}, ${money(item.centsPerDay)} a day`
                 return client.call(changeItem, { company }, { ...item, id, before, label })
               }}
             />
             <Form
               button="Remove"
-              question={`Remove ${name}?`}
-              send={() => client.call(removeItem, { company }, { id, label: `Remove ${name}` })}
+              question={`Remove ${title}?`}
+              send={() => client.call(removeItem, { company }, { id, label: `Remove ${title}` })}
             />
           </li>
         ))}

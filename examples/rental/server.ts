@@ -14,6 +14,7 @@ import {
   removeCustomer,
   removeItem,
 } from './actions.ts'
+import { getDay } from './calendar.ts'
 import { model } from './schema.ts'
 
 const CLERKS = { ada: 'north', bob: 'north', cleo: 'south' }
@@ -22,10 +23,11 @@ const actions = [book, cancel, invoice, removeCustomer, changeCustomer, removeIt
 
 /** Reminds a customer on the day before a booking. A restore may bring back the reminder of a cancelled one. */
 const remind = defineTask(model, 'companies/{company}/reminders/*', {
-  async effect(read, _data, { path, params: { company } }) {
+  async effect(read, _data, { path, now, params: { company } }) {
     const id = path.split('/').at(-1)
     const booking = await read.get(`companies/${company}/bookings/${id}`)
-    if (!booking) return
+    // After a downtime, the booking may have begun.
+    if (!booking || booking.data.from <= getDay(company, now)) return
     const customer = await read.get(`companies/${company}/customers/${booking.data.customer}`)
     // A real app sends a mail here, and gives its provider the task's `key`.
     console.log(`Dear ${customer?.data.name}, your booking begins on ${booking.data.from}.`)
@@ -90,10 +92,10 @@ const state = typedState(model, node.state)
 
 /** The nightly job. It checks each booking again in a transaction, since a clerk may have been faster. */
 async function invoiceEndedBookings(): Promise<void> {
-  const today = new Date().toISOString().slice(0, 10)
-  const where = { to: { lt: today }, isInvoiced: false }
-  for (const { path, index } of await state.list('companies/*/bookings/*', { where })) {
+  const where = { isInvoiced: false }
+  for (const { path, index, data } of await state.list('companies/*/bookings/*', { where })) {
     const company = path.split('/')[1]!
+    if (data.to >= getDay(company, Date.now())) continue
     await state.transaction(async (read) => (await invoiceWrites(read, company, index)) ?? [])
   }
 }

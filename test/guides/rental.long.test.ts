@@ -10,15 +10,19 @@ import { answerDialogs, doubleTap, expectToFit, PHONE } from '../browser/phone.t
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { read, root } from '../repo/sources.ts'
+import { containing } from '../server/logbook.ts'
 import { background } from '../starters/project.ts'
 
 shareChromium()
 
 const PATIENT = { timeout: 30_000 }
 
-async function start(cwd: string, PORT = '0') {
+/** @param now the time at which the node's clock starts */
+async function start(cwd: string, PORT = '0', now?: string) {
   const [, program = ''] = /^node (\S+)$/m.exec(read('docs/guides/business.md'))!
-  const command = [process.execPath, join(root, program)]
+  const shiftMs = now === undefined ? 0 : Date.parse(now) - Date.now()
+  const clock = `data:text/javascript,const { now } = Date; Date.now = () => now() + ${shiftMs}`
+  const command = [process.execPath, '--import', clock, join(root, program)]
   const { kill, output } = await background(command, /Open \S+\n/, { cwd, env: { PORT } })
   return { url: new URL(/Open (\S+)/.exec(output())![1]!), stop: () => kill('SIGINT'), output }
 }
@@ -26,8 +30,10 @@ async function start(cwd: string, PORT = '0') {
 async function submit(page: Page, button: string, values: Record<string, string>) {
   const form = page.getByRole('form', { name: button })
   for (const [label, value] of Object.entries(values))
-    if (/Customer|Item/.test(label)) await form.getByLabel(label).selectOption({ label: value })
-    else await form.getByLabel(new RegExp(`^${label}`)).fill(value)
+    if (/Customer|Item/.test(label)) {
+      const option = form.getByLabel(label).getByRole('option', { name: value })
+      await form.getByLabel(label).selectOption(await option.getAttribute('value'))
+    } else await form.getByLabel(new RegExp(`^${label}`)).fill(value)
   await form.getByRole('button').click()
 }
 
@@ -36,7 +42,7 @@ const book = (page: Page, Customer: string, from: string, to: string) =>
 
 const listOf = (page: Page, name: string) => page.getByRole('list', { name })
 
-const lists = (page: Page, name: string, rows: string[]) =>
+const lists = (page: Page, name: string, rows: unknown[]) =>
   expect.poll(() => listOf(page, name).locator('span').allTextContents(), PATIENT).toEqual(rows)
 
 const buttonIn = (page: Page, list: string, hasText: string, name: string) =>
@@ -60,10 +66,23 @@ const runTask = (path: string, url: URL, operator: Record<string, string>) =>
     .poll(() => run(['task', 'retry', path, '--url', url.href], operator))
     .toMatchObject({ code: 0 })
 
+/** Waits until one reminder is left, and returns it. */
+async function findOnlyReminder(url: URL, operator: Record<string, string>) {
+  const list = async () => {
+    const { stdout } = await run(
+      ['list', 'companies/*/reminders/*', '--json', '--url', url.href],
+      operator,
+    )
+    return JSON.parse(stdout) as { path: string; data: { dueAt: number } }[]
+  }
+  await expect.poll(list, PATIENT).toHaveLength(1)
+  return (await list())[0]!
+}
+
 /** Starts the app with two customers and a saw. */
-async function rental() {
+async function rental(now?: string) {
   const dir = scratchDir()
-  const node = await start(dir)
+  const node = await start(dir, '0', now)
   const browsers: Browser[] = []
   async function signIn(name: string): Promise<Page> {
     const browser = await Browser.open(PHONE)
@@ -88,7 +107,13 @@ async function rental() {
     signIn,
     signInAt,
     stop: node.stop,
-    restart: () => start(dir, node.url.port),
+    output: node.output,
+    restart: (then?: string) => start(dir, node.url.port, then),
+    /** Waits for an alert. */
+    alerts: (text: string) =>
+      expect
+        .poll(() => browsers.flatMap(({ failures }) => failures.splice(0)), PATIENT)
+        .toEqual([containing(text)]),
     failures: () => browsers.flatMap(({ failures }) => failures),
   }
 }
@@ -99,51 +124,17 @@ test('the rental app compiles in strict mode', () => {
   expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
 })
 
-test('two clerks book one item offline, and one is told why not', async (context) => {
-  const why = whyNoChromium()
-  if (why !== undefined) context.skip(why)
-  const { ada, signIn, stop, restart, failures } = await rental()
-  const bob = await signIn('bob')
-  await bob.getByRole('option', { name: 'Saw' }).waitFor({ state: 'attached' })
-  await lists(bob, 'Customers', ['Kai: 0.00 invoiced', 'Mia: 0.00 invoiced'])
-  await bob.evaluate('navigator.serviceWorker.ready')
-
-  await stop()
-  await book(ada, 'Kai', '2090-05-01', '2090-05-03')
-  await book(bob, 'Mia', '2090-05-03', '2090-05-04')
-  const ofAda = 'Saw for Kai, 2090-05-01 to 2090-05-03: 15.00'
-  const ofBob = 'Saw for Mia, 2090-05-03 to 2090-05-04: 10.00'
-  await lists(ada, 'Bookings', [ofAda])
-  await lists(bob, 'Bookings', [ofBob])
-  await bob.reload()
-  await lists(bob, 'Bookings', [ofBob])
-  await shows(bob, 'offline, 1 unsent')
-  await lists(bob, 'Waiting calls', ['Waiting: Book Saw for Mia, 2090-05-03 to 2090-05-04'])
-
-  // Bob's page is away meanwhile, so that Ada's booking arrives first.
-  await bob.goto('about:blank')
-  const { url } = await restart()
-  await ada.reload()
-  await shows(ada, 'online, 0 unsent')
-  await bob.goto(url.href)
-  await shows(
-    bob,
-    'Saw for Mia, 2090-05-03 to 2090-05-04: Saw is booked from 2090-05-01 to 2090-05-03',
-  )
-  for (const page of [ada, bob]) await lists(page, 'Bookings', [ofAda])
-  await lists(bob, 'Waiting calls', [])
-  expect(await ada.getByRole('alert').count()).toBe(0)
-  await bob.getByRole('button', { name: 'Discard' }).click()
-  await bob.getByRole('alert').waitFor({ state: 'detached' })
-  expect(failures()).toEqual([])
-}, 240_000)
-
 test('a clerk invoices, cancels and removes, and the job invoices the rest', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, dir, signIn, signInAt, stop, restart, failures } = await rental()
+  const { ada, dir, signIn, signInAt, stop, restart, alerts, failures } = await rental()
   await book(ada, 'Kai', '2020-01-02', '2020-01-01')
   await ada.getByText('Last daymust not be before the first day').waitFor()
+  await ada.getByLabel(/^First day/).fill('2020-01-01')
+  await ada.getByText('must not be before').waitFor({ state: 'detached' })
+  await submit(ada, 'Add item', { Name: 'W'.repeat(101), 'Cents a day': '1000000000' })
+  for (const problem of ['enter at most 100 characters', 'enter a lower price'])
+    await shows(ada, problem)
   await submit(ada, 'Add item', { Name: ' ', 'Cents a day': '0' })
   for (const problem of ['Nameenter a name', 'Cents a dayenter a price']) await shows(ada, problem)
   await submit(ada, 'Add customer', { Name: ' ' })
@@ -151,6 +142,8 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   expect(await ada.getByRole('alert').count()).toBe(0)
   await book(ada, 'Kai', '0027-01-01', '0027-01-01')
   await shows(ada, 'First dayenter a year from 2000 to 2099')
+  for (const button of await ada.getByRole('button').all())
+    expect((await button.boundingBox())!.height).toBeGreaterThanOrEqual(44)
   await expectToFit(ada)
 
   for (const Name of ['Axe', 'Drill']) await submit(ada, 'Add item', { Name, 'Cents a day': '1' })
@@ -174,9 +167,9 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
     await shows(ada, row)
   }
   await press(ada, 'Customers', 'Mia', 'Remove')
-  await shows(ada, 'the customer has bookings')
+  await alerts('the customer has bookings')
   await press(ada, 'Items', 'Saw', 'Remove')
-  await shows(ada, 'the item has bookings')
+  await alerts('the item has bookings')
   await expectToFit(ada)
   await doubleTap(buttonIn(ada, 'Bookings', 'Mia', 'Cancel'), () =>
     lists(ada, 'Bookings', [bookings[1][2], bookings[0][2]]),
@@ -190,8 +183,11 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
     lists(ada, 'Customers', customers),
   )
   await press(ada, 'Customers', 'Noa', 'Edit')
-  await submit(ada, 'Save', { Name: 'Noah' })
-  await press(ada, 'Customers', 'Noah', 'Remove')
+  await submit(ada, 'Save', { Name: 'Kai' })
+  await shows(ada, 'Kai (1): 5.00 invoiced')
+  await shows(ada, 'Saw for Kai (1), 2090')
+  await ada.getByRole('option', { name: 'Kai (2)' }).waitFor({ state: 'attached' })
+  await press(ada, 'Customers', 'Kai (2)', 'Remove')
   await lists(ada, 'Customers', ['Kai: 5.00 invoiced'])
   await shows(ada, 'online, 0 unsent')
 
@@ -199,10 +195,8 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   const operator = await addOperator(dir)
   const { url, output } = await restart()
   // One booking was past, and one is cancelled.
-  const listed = await run(['list', 'companies/*/reminders/*', '--url', url.href], operator)
-  const [reminder = '', ...others] = listed.stdout.match(/companies\/north\/reminders\/[\w-]+/g)!
-  expect(others).toEqual([])
-  await runTask(reminder, url, operator)
+  const reminder = await findOnlyReminder(url, operator)
+  await runTask(reminder.path, url, operator)
   await expect.poll(output).toContain('Dear Kai, your booking begins on 2090-01-01.')
   await runTask('jobs/invoices', url, operator)
   await ada.reload()
@@ -224,24 +218,39 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   expect(failures()).toEqual([])
 }, 240_000)
 
-test('a clerk is told which offline calls were refused, and loses none at a sign-out', async (context) => {
+test('two clerks work offline, and one is told which calls were refused, and loses none at a sign-out', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, signIn, stop, restart, failures } = await rental()
+  const { ada, signIn, stop, restart, alerts, failures } = await rental()
   await book(ada, 'Kai', '2090-01-01', '2090-01-01')
   const ofKai = 'Saw for Kai, 2090-01-01 to 2090-01-01'
   const bob = await signIn('bob')
   await lists(bob, 'Bookings', [`${ofKai}: 5.00`])
+  await bob.getByRole('option', { name: 'Saw, 5.00 a day' }).waitFor({ state: 'attached' })
+  await lists(bob, 'Customers', ['Kai: 0.00 invoiced', 'Mia: 0.00 invoiced'])
   await bob.evaluate('navigator.serviceWorker.ready')
 
   await stop()
-  for (const page of [ada, bob]) {
-    await press(page, 'Bookings', 'Kai', 'Invoice')
-    await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice to come`])
+  await book(ada, 'Kai', '2089-05-01', '2089-05-03')
+  await book(bob, 'Kai', '2089-05-03', '2089-05-04')
+  const ofAda = 'Saw for Kai, 2089-05-01 to 2089-05-03: 15.00'
+  const ofBob = 'Saw for Kai, 2089-05-03 to 2089-05-04: 10.00'
+  await lists(bob, 'Bookings', [`${ofKai}: 5.00`, ofBob])
+  await bob.reload()
+  await shows(bob, 'offline, 1 unsent')
+  await lists(bob, 'Waiting calls', ['Waiting: Book Saw for Kai, 2089-05-03 to 2089-05-04'])
+  for (const [page, own] of [
+    [ada, ofAda],
+    [bob, ofBob],
+  ] as const) {
+    await press(page, 'Bookings', ofKai, 'Invoice')
+    await lists(page, 'Bookings', [`${ofKai}: 5.00, invoice to come`, own])
     await shows(page, 'Invoiced in all: 5.00')
   }
   await press(ada, 'Customers', 'Mia', 'Remove')
   await book(bob, 'Mia', '2090-02-01', '2090-02-01')
+  await book(bob, 'Kai', '2090-03-01', '2090-03-01')
+  await shows(bob, 'Saw for Kai, 2090-03-01 to 2090-03-01: 5.00')
   await submit(bob, 'Add item', { Name: 'Axe' })
   await shows(bob, 'enter a price')
   for (const [page, price] of [
@@ -254,10 +263,11 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
     await press(page, 'Customers', 'Kai', 'Edit')
     await submit(page, 'Save', { Name: page === ada ? 'Kay' : 'Cai' })
   }
-  await shows(bob, 'offline, 4 unsent')
+  await shows(bob, 'offline, 6 unsent')
   await bob.getByRole('button', { name: 'Sign out' }).click()
-  await shows(bob, 'some changes exist only on this device')
+  await alerts('some changes exist only on this device')
 
+  // Bob's page is away meanwhile, so that Ada's calls arrive first.
   await bob.goto('about:blank')
   const { url } = await restart()
   await ada.reload()
@@ -265,16 +275,27 @@ test('a clerk is told which offline calls were refused, and loses none at a sign
   await bob.goto(url.href)
   await shows(bob, `Refused: Invoice ${ofKai}: the booking was cancelled, or has an invoice`)
   await shows(bob, 'Refused: Book Saw for Mia, 2090-02-01 to 2090-02-01: there is no such customer')
+  await shows(bob, '2090-03-01: the price is now 6.00 a day, not 5.00')
   await shows(bob, 'Refused: Change Saw to Saw, 7.00 a day: a colleague has changed the item')
   await shows(bob, 'Refused: Rename Kai to Cai: a colleague has changed the customer')
+  await shows(bob, '2089-05-03 to 2089-05-04: Saw is booked from 2089-05-01 to 2089-05-03')
   await expectToFit(bob)
   for (const page of [ada, bob]) {
-    await lists(page, 'Bookings', [`${ofKai.replace('Kai', 'Kay')}: 5.00, invoice 1`])
+    await lists(
+      page,
+      'Bookings',
+      [`${ofKai}: 5.00, invoice 1`, ofAda].map((row) => row.replace('Kai', 'Kay')),
+    )
     await lists(page, 'Customers', ['Kay: 5.00 invoiced'])
     await lists(page, 'Items', ['Saw: 6.00 a day'])
   }
+  await lists(bob, 'Waiting calls', [])
+  expect(await ada.getByRole('alert').count()).toBe(0)
+  const clash = bob.getByRole('alert').filter({ hasText: 'is booked' })
+  await clash.getByRole('button', { name: 'Discard' }).click()
+  await clash.waitFor({ state: 'detached' })
   await bob.getByRole('button', { name: 'Sign out' }).click()
-  await shows(bob, 'some changes exist only on this device')
+  await alerts('some changes exist only on this device')
   expect(failures()).toEqual([])
 }, 240_000)
 
@@ -316,12 +337,21 @@ test('a restored node gives out no invoice number until its operator resumes', a
   expect(failures()).toEqual([])
 }, 240_000)
 
-test("a clerk sees each of their companies, a booking without a customer, and a colleague's unsent work", async (context) => {
+test("after a downtime, reminders and invoices go by the company's date, and a clerk sees each of their companies, a booking without a customer, and a colleague's unsent work", async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
-  const { ada, dir, signInAt, stop, restart, failures } = await rental()
-  await book(ada, 'Kai', '2090-01-01', '2090-01-01')
-  await shows(ada, 'Saw for Kai')
+  const yesterday = Temporal.Now.plainDateISO('UTC').subtract({ days: 1 })
+  const next = yesterday.add({ days: 1 }).toString()
+  const later = yesterday.add({ days: 3 }).toString()
+  const { ada, dir, signInAt, stop, restart, output, failures } = await rental(
+    `${yesterday.toString()}T12:00Z`,
+  )
+  const days = ['2090-01-01', later, next]
+  for (const day of days) {
+    await book(ada, 'Kai', day, day)
+    await shows(ada, `Saw for Kai, ${day}`)
+  }
+  await expect.poll(output, PATIENT).toContain(`Dear Kai, your booking begins on ${next}.`)
   await shows(ada, 'online, 0 unsent')
   await stop()
   await submit(ada, 'Add customer', { Name: 'Noa' })
@@ -336,11 +366,19 @@ test("a clerk sees each of their companies, a booking without a customer, and a 
   tokens.people.shift()
   tokens.people[0]!.roles.unshift('clerk:south')
   writeFileSync(tokenFile, JSON.stringify(tokens))
+  const operator = await addOperator(dir)
 
-  await restart()
+  // In Oslo, this is the day after the later booking.
+  const restarted = await restart(`${later}T23:30Z`)
+  const reminder = await findOnlyReminder(restarted.url, operator)
+  expect(reminder.data.dueAt).toBe(Date.parse('2089-12-31T09:00+01:00'))
+  expect(restarted.output()).not.toContain('Dear')
   await ada.reload()
   const bob = await signInAt(ada, 'bob')
-  await lists(bob, 'Bookings', ['Saw for (no customer), 2090-01-01 to 2090-01-01: 5.00'])
+  await lists(bob, 'Bookings', [
+    'Saw for (no customer), 2090-01-01 to 2090-01-01: 5.00',
+    ...[later, next].map((day) => containing(`${day}: 5.00, invoice`)),
+  ])
   expect(await bob.locator('h1').allTextContents()).toEqual(
     expect.arrayContaining(['north', 'south']),
   )
