@@ -1,16 +1,17 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { BrowserContextOptions } from 'playwright-core'
+import type { BrowserContextOptions, Locator } from 'playwright-core'
 import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, storedText, whyNoChromium } from '../browser/chromium.ts'
 import { answerDialogs, doubleTap, expectToFit, PHONE } from '../browser/phone.ts'
-import { run } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { connected } from '../client/connected.ts'
 import { read } from '../repo/sources.ts'
 import { freePort } from '../support/free-port.ts'
-import { checkTypes, imitateSafari, newProject, signIn, start } from './project.ts'
+import { checkTypes, imitateSafari, shareStarter, signIn, start } from './project.ts'
 
 shareChromium()
+const newBoard = shareStarter('board')
 
 beforeEach((context) => {
   const why = whyNoChromium()
@@ -38,16 +39,22 @@ async function signedIn(dir: string, link: string, user: string, options?: Brows
   const page = await browser.visit(link)
   answerDialogs(page, browser.failures)
   await signIn(page, user, passwordIn(dir, user))
+  const closed = () => page.locator('dialog').waitFor({ state: 'detached' })
   return {
     browser,
     page,
-    press: (name: string) => page.getByRole('button', { name }).first().click(),
+    press: async (name: string) => {
+      await page.getByRole('button', { name }).first().click()
+      // Closing goes back in the history, which a reload must not overtake.
+      if (name === 'Close') await closed()
+    },
     shows: (text: string | RegExp) => page.getByText(text).first().waitFor(),
     texts: (selector: string) =>
       expect.poll(() => page.locator(selector).allTextContents(), PATIENCE),
     enter: async (label: string, text: string, key = 'Enter') => {
       await page.getByLabel(label).first().fill(text)
       await page.keyboard.press(key)
+      if (key === 'Escape') await closed()
     },
   }
 }
@@ -56,7 +63,7 @@ test(
   'in Chromium: two users edit a task in an outage, and learn what lost or was refused',
   TIMEOUT,
   async () => {
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const env = { PORT: String(await freePort()) }
     const { link, kill } = await start(dir, env)
     const [ada, bob] = [await signedIn(dir, link, 'ada'), await signedIn(dir, link, 'bob')]
@@ -101,7 +108,7 @@ test(
     for (const [day, { press, enter, texts }] of [bob, ada].entries()) {
       await press('Checkout of')
       await enter('Due', `2099-01-2${day}`, 'Escape')
-      await texts('time').toEqual([`Jan 2${day}`])
+      await texts('time').toEqual([`Jan 2${day}, 2099`])
     }
     await ada.press('support')
     await ada.shows('This device may lack')
@@ -123,6 +130,7 @@ test(
     await start(dir, env)
     await ada.page.reload()
     await ada.shows('was refused: you have no access')
+    await ada.shows('Description: Never sent')
     await ada.shows(/^Online$/)
     await ada.texts('nav button').toEqual(['design'])
     await bob.page.goto(link)
@@ -146,7 +154,7 @@ test(
   'in Chromium, on phones: neither a double tap, a missing Enter nor a deleted task loses what a user has written',
   TIMEOUT,
   async () => {
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const { link } = await start(dir, { PORT: '0' })
     const ada = await signedIn(dir, link, 'ada', PHONE)
     const bob = await signedIn(dir, link, 'bob', PHONE)
@@ -156,6 +164,8 @@ test(
     await ada.page.getByRole('searchbox').fill('checkout')
     await ada.enter('Add a task', 'Call back')
     await ada.texts('#todo strong').toContain('Call back')
+    await checkDoubleTapOnCard(ada)
+    await checkReloadAndBack(ada)
 
     await ada.press('Redesign')
     const items = ['Build a prototype', 'Test on a phone']
@@ -166,7 +176,11 @@ test(
     await doubleTap(ada.page.locator(tags).first(), () => ada.texts(tags).toHaveLength(1))
     await ada.enter('Title', '   ')
     const long = 'w'.repeat(80)
-    await ada.enter('Due', '0027-01-01')
+    for (const day of ['20277-01-01', '0027-01-01']) await ada.enter('Due', day)
+    await ada.enter('Add a tag', '$set')
+    await expect
+      .poll(() => ada.browser.failures.splice(0), PATIENCE)
+      .toEqual(["A tag can't begin with $."])
     await ada.page.getByLabel('Add a tag').fill('half')
     // A switch to another window does not end the tag.
     await ada.page.getByLabel('Add a tag').dispatchEvent('focusout')
@@ -176,7 +190,7 @@ test(
     await expectToFit(ada.page)
     await ada.press('Redesign')
     await ada.texts(tags).toHaveLength(2)
-    expect(await ada.page.getByLabel('Due').inputValue()).toMatch(/^20/)
+    expect(await ada.page.getByLabel('Due').inputValue()).toMatch(/^20\d\d-/)
     await ada.texts('.item label').toEqual(items)
     await ada.enter('Description', 'By Ada.')
     await expectToFit(ada.page)
@@ -188,7 +202,6 @@ test(
     await bob.page.evaluate('navigator.serviceWorker.ready')
     await bob.browser.context.setOffline(true)
     await bob.page.reload()
-    await bob.press('Redesign')
     await bob.shows('By Ada.')
     await bob.enter('Add an item', 'Before the deletion')
     await bob.shows('Before the deletion')
@@ -234,54 +247,132 @@ test(
     const client = connected(link, { token })
     for (const kind of ['checklists', 'texts'])
       expect(await client.list(`teams/design/${kind}/3/*`)).toEqual([])
+
+    await client.patch('teams/design/tasks/0', { due: '20277-01-01' })
+    await ada.shows('20277-01-01')
+    await checkLateDeletion(ada, bob, client)
+    await checkRefusedDescription(dir, ada, bob)
     expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
   },
 )
 
-test(
-  'in Chromium: the team can read what was added to a description that an offline user has deleted',
-  TIMEOUT,
-  async () => {
-    const dir = await newProject('board')
-    const { link } = await start(dir, { PORT: '0' })
-    const ada = await signedIn(dir, link, 'ada', PHONE)
-    const bob = await signedIn(dir, link, 'bob', PHONE)
-    await ada.page.getByRole('switch').click()
-    await ada.shows(/^Available offline/)
-    await ada.press('Redesign')
-    await ada.enter('Description', 'By Ada.')
-    await ada.press('Close')
-    await bob.press('Redesign')
-    await bob.shows('By Ada.')
-    await ada.page.evaluate('navigator.serviceWorker.ready')
-    await ada.browser.context.setOffline(true)
-    await ada.page.reload()
-    await ada.press('Redesign')
-    await ada.press('Delete task')
-    await ada.texts('#doing strong').toEqual(['Interview five customers'])
+type User = Awaited<ReturnType<typeof signedIn>>
 
-    const client = connected(link, { token: await bob.page.evaluate<string>('localStorage.token') })
-    const countParts = async () => (await client.list('teams/design/texts/3/*')).length
-    const parts = await countParts()
-    await bob.page.getByLabel('Description').pressSequentially('By Bob.')
-    await bob.press('Close')
-    await expect.poll(countParts, PATIENCE).toBeGreaterThan(parts)
-    await bob.shows(/^Online$/)
-    await ada.browser.context.setOffline(false)
-    await ada.shows('Your deletion has missed a newer change in Redesign the checkout.')
-    await ada.page.reload()
-    await ada.texts('q').toEqual([expect.stringContaining('By Bob.')])
-    await expectToFit(ada.page)
-    expect([...ada.browser.failures, ...bob.browser.failures]).toEqual([])
-  },
-)
+/** The second tap hits neither the task that opens under the finger, nor the board once the task has closed. */
+async function checkDoubleTapOnCard({ browser, page }: User) {
+  // While animations stand still, any two taps are a double tap.
+  const devTools = await browser.context.newCDPSession(page)
+  async function tapTooSoon(button: Locator, appearing: Locator) {
+    await button.click({ trial: true })
+    await devTools.send('Animation.setPlaybackRate', { playbackRate: 0 })
+    await button.tap()
+    await page.locator('dialog').waitFor({ state: button === card ? 'visible' : 'detached' })
+    const { x, y, width, height } = (await appearing.boundingBox())!
+    await page.touchscreen.tap(x + width / 2, y + height / 2)
+    await page.evaluate('new Promise(requestAnimationFrame)')
+    await devTools.send('Animation.setPlaybackRate', { playbackRate: 1 })
+  }
+  const card = page.getByRole('button', { name: 'Redesign' })
+  const item = page.getByLabel('Sketch the flow', { exact: true })
+  await tapTooSoon(card, item)
+  // Writes take effect in order, so a toggle would show before this one.
+  const last = page.getByLabel('Test on a phone', { exact: true })
+  for (const checked of [true, false]) {
+    await last.click()
+    await expect.poll(() => last.isChecked(), PATIENCE).toBe(checked)
+  }
+  expect(await item.isChecked()).toBe(true)
+  await tapTooSoon(page.getByLabel('Close'), card)
+  expect(await page.locator('dialog').count()).toBe(0)
+}
+
+/** A reload keeps the open task and what is being typed, and Back saves and closes the task. */
+async function checkReloadAndBack({ page, press, texts }: User) {
+  await page.getByLabel('Add a task').first().fill('Half a task')
+  await page.reload()
+  await texts('#todo strong').toContain('Call back')
+  const inputs = await page.getByLabel('Add a task').all()
+  expect(await Promise.all(inputs.map((input) => input.inputValue()))).toEqual([
+    'Half a task',
+    '',
+    '',
+  ])
+
+  await press('Call back')
+  await page.getByLabel('Title').fill('Call back today')
+  await page.reload()
+  await texts('#todo .card:not(.pending) strong').toContain('Call back today')
+  await page.getByLabel('Title').fill('Call back soon')
+  await page.goBack()
+  await texts('#todo strong').toContain('Call back soon')
+  expect(await page.locator('dialog').count()).toBe(0)
+}
+
+/** The team can read what was added to a description that an offline user has deleted. */
+async function checkLateDeletion(ada: User, bob: User, client: ReturnType<typeof connected>) {
+  await ada.page.getByRole('switch').click()
+  await ada.shows(/^Available offline/)
+  await ada.press('Interview')
+  await ada.enter('Description', 'By Ada.')
+  await ada.press('Close')
+  await bob.press('Interview')
+  await bob.shows('By Ada.')
+  await ada.page.evaluate('navigator.serviceWorker.ready')
+  await ada.browser.context.setOffline(true)
+  await ada.page.reload()
+  await ada.press('Interview')
+  await ada.press('Delete task')
+  await ada.texts('#doing strong').toEqual([])
+
+  const countParts = async () => (await client.list('teams/design/texts/4/*')).length
+  const parts = await countParts()
+  await bob.page.getByLabel('Description').pressSequentially('By Bob.')
+  await bob.press('Close')
+  await expect.poll(countParts, PATIENCE).toBeGreaterThan(parts)
+  await bob.shows(/^Online$/)
+  await ada.browser.context.setOffline(false)
+  await ada.shows('Your deletion has missed a newer change in Interview five customers.')
+  await ada.page.reload()
+  await ada.texts('q').toEqual([expect.stringContaining('By Bob.')])
+  await expectToFit(ada.page)
+}
+
+/** A user who has lost their team can still read what they have added to a description offline. */
+async function checkRefusedDescription(dir: string, ada: User, bob: User) {
+  await ada.press('Pick a typeface')
+  await ada.enter('Description', 'By Ada.')
+  await bob.press('Pick a typeface')
+  await bob.page.getByLabel('Description').getByText('By Ada.').waitFor()
+  await expect.poll(() => storedText(bob.page), PATIENCE).toContain('texts/5/')
+  await bob.browser.context.setOffline(true)
+  await bob.page.reload()
+  await bob.page.getByLabel('Description').getByText('By Ada.').waitFor()
+  await bob.page.getByLabel('Description').pressSequentially('A serif, please.')
+  await bob.press('Close')
+  await bob.shows(/to send/)
+  await skerry(
+    dir,
+    'person change bob --remove-role member:design --add-role member:support --token-file data/tokens.json',
+  )
+  const headers = {
+    authorization: `Bearer ${await bob.page.evaluate<string>('localStorage.token')}`,
+  }
+  const task = new URL('/teams/design/tasks/5', bob.page.url())
+  await expect
+    .poll(async () => (await fetch(task, { method: 'HEAD', headers })).status, PATIENCE)
+    .toBe(403)
+  await bob.browser.context.setOffline(false)
+  await bob.shows('was refused: you have no access')
+  await bob.texts('q').toEqual(['Description: A serif, please.'])
+  await expectToFit(bob.page)
+}
 
 test(
   'in Chromium: the steps of the manual add a team and a field, and the next user sees no such team',
   TIMEOUT,
   async () => {
     const guide = read('docs/start.md')
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const edits = [...guide.matchAll(/In \[(\S+)\]\S+ add this below `(.+?)`.*\n\n```\w+\n(.+)/g)]
     expect(edits).toHaveLength(3)
     for (const [, file = '', anchor = '', line] of edits) {
@@ -326,7 +417,7 @@ test(
   'in Chromium: an edit of a task that the node has lost waits, and has no Discard',
   TIMEOUT,
   async () => {
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const env = { PORT: String(await freePort()) }
     const [data, snapshot] = [join(dir, 'data'), join(dir, 'snapshot')]
     const first = await start(dir, env)
@@ -355,7 +446,7 @@ test(
   'in Chromium: Discard keeps the refused description of a task that the user still has',
   TIMEOUT,
   async () => {
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const access = join(dir, 'access.ts')
     writeFileSync(access, readFileSync(access, 'utf8').replace("'write', ", ''))
     const { link } = await start(dir, { PORT: '0' })
@@ -376,7 +467,7 @@ test(
   'in Chromium: a sign-out asks before it erases a task that the node has lost',
   TIMEOUT,
   async () => {
-    const dir = await newProject('board')
+    const dir = await newBoard()
     const env = { PORT: String(await freePort()) }
     const { link, kill } = await start(dir, env)
     const { browser, page, press, enter, shows, texts } = await signedIn(dir, link, 'bob')

@@ -1,17 +1,17 @@
 import { execFile, spawn, type SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
-import { expect, onTestFinished } from 'vitest'
+import { afterAll, expect, onTestFinished } from 'vitest'
 import { run, scratchDir } from '../cli/command.ts'
 import { passwordOf } from '../features/users/fleet.ts'
 import { root } from '../repo/sources.ts'
 
 /** A new project with the packages of this repository. `.ci/smoke` installs one by npm, and runs its own test. */
-export async function newProject(starter: string): Promise<string> {
-  const dir = scratchDir()
+export async function newProject(starter: string, dir = scratchDir()): Promise<string> {
   expect((await run(['new', starter, dir])).stdout).toContain('npm start')
   mkdirSync(join(dir, 'node_modules'))
   for (const name of readdirSync(join(root, 'node_modules'))) {
@@ -19,6 +19,25 @@ export async function newProject(starter: string): Promise<string> {
   }
   symlinkSync(join(dir, 'vendor/skerry'), join(dir, 'node_modules/skerry'))
   return dir
+}
+
+/**
+ * Has the tests of a file share one copy of Skerry, which has thousands of files; call it at its top. Returns a
+ * function that makes a project.
+ */
+export function shareStarter(starter: string): () => Promise<string> {
+  let original: string | undefined
+  afterAll(() => original && rmSync(original, { recursive: true }))
+  return async () => {
+    original ??= await newProject(starter, mkdtempSync(join(tmpdir(), 'skerry-test-')))
+    const dir = scratchDir()
+    for (const name of readdirSync(original)) {
+      if (['node_modules', 'vendor'].includes(name))
+        symlinkSync(join(original, name), join(dir, name))
+      else cpSync(join(original, name), join(dir, name), { recursive: true })
+    }
+    return dir
+  }
 }
 
 /** Runs a program until it is killed or the test ends. Resolves once its output matches `ready`. */

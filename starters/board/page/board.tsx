@@ -1,16 +1,26 @@
 import { type DragEvent, useState } from 'react'
 import { useSync, useWatch } from 'skerry/react'
-import { AddInput, Tag } from './controls.tsx'
+import { AddInput, Tag, TapShield } from './controls.tsx'
 import { Details } from './details.tsx'
 import { Leftovers } from './leftovers.tsx'
 import { Viewers } from './presence.tsx'
 import { client, report } from './session.ts'
-import { addTask, COLUMNS, dateIn, keepTeam, PRIORITIES, type Status, type Task } from './tasks.ts'
+import {
+  addTask,
+  COLUMNS,
+  dateIn,
+  formatDate,
+  keepTeam,
+  PRIORITIES,
+  type Status,
+  type Task,
+} from './tasks.ts'
+import { useOpenTask } from './use-open-task.ts'
 
 export function Board({ team }: { team: string }) {
   const [text, setText] = useState('')
   const [tag, setTag] = useState('')
-  const [openId, setOpenId] = useState('')
+  const { id: openId, open, close } = useOpenTask(team)
   const { online, kept } = useSync(client)
   // A live query. Offline, the device answers it.
   const found = useWatch(client, `teams/${team}/tasks/*`, {
@@ -53,14 +63,18 @@ export function Board({ team }: { team: string }) {
           <button
             key={path}
             className={pending ? 'card pending' : 'card'}
-            onClick={() => setOpenId(index)}
+            onClick={() => open(index)}
             onDragStart={(event) => event.dataTransfer.setData('task', path)}
             draggable
           >
             <Card task={data} checks={itemsOf(index).map((item) => item.data.done)} />
           </button>
         ))}
-        <AddInput label="Add a task" add={(title) => add(title, status)} />
+        <AddInput
+          name={`${team} ${status}`}
+          label="Add a task"
+          add={(title) => add(title, status)}
+        />
       </section>
     )
   }
@@ -90,13 +104,13 @@ export function Board({ team }: { team: string }) {
       {found.failure && <p role="alert">{found.failure.message}</p>}
       {copy?.error && <p role="alert">{copy.error.message}</p>}
       <div className="columns">{(Object.keys(COLUMNS) as Status[]).map(column)}</div>
-      {openId && <Details key={openId} team={team} id={openId} onClose={() => setOpenId('')} />}
+      {openId ? <Details key={openId} team={team} id={openId} onClose={close} /> : <TapShield />}
     </>
   )
 }
 
 function Card({ task, checks }: { task: Task; checks: boolean[] }) {
-  const day = new Date(`${task.due}T00:00`).toLocaleString([], { month: 'short', day: 'numeric' })
+  const day = formatDate(task.due)
   const isLate = task.status !== 'done' && task.due < dateIn(0)
   return (
     <>

@@ -1,5 +1,17 @@
-import { type CSSProperties, type KeyboardEvent, type SyntheticEvent, useState } from 'react'
+import {
+  type CSSProperties,
+  type KeyboardEvent,
+  type SyntheticEvent,
+  createContext,
+  use,
+  useEffect,
+  useRef,
+} from 'react'
 import { report } from './session.ts'
+import { useDraft } from './use-draft.ts'
+
+/** The path of the open task. */
+export const TaskPath = createContext('')
 
 const isEnter = (event: KeyboardEvent) => event.key === 'Enter' && !event.nativeEvent.isComposing
 
@@ -8,39 +20,54 @@ interface FieldProps {
   value: string | undefined
   type?: string
   min?: string
+  max?: string
   required?: boolean
   save(value: string): Promise<unknown>
 }
 
-/** Shows the live value until the user types, and saves when they leave the input. */
+/** A field of the open task. It shows the live value until the user types, and saves when they leave the input. */
 export function Field({ label, value = '', save, ...input }: FieldProps) {
-  const [draft, setDraft] = useState<string>()
-  async function finish(isValid: boolean) {
+  const [draft, setDraft] = useDraft(`${use(TaskPath)} ${label}`)
+  const ref = useRef<HTMLInputElement>(null)
+  async function finish() {
+    const element = ref.current!
+    const typed = element.value
     const text = draft?.trim() ?? value
-    if (isValid && text !== value && (text || !input.required)) await save(text)
-    setDraft((latest) => (latest === draft ? undefined : latest))
+    if (element.validity.valid && text !== value && (text || !input.required)) await save(text)
+    // The user may have typed on meanwhile.
+    if (element.value === typed) setDraft(null)
   }
+  // A reload has left the input too.
+  useEffect(() => void finish(), [])
   return (
     <label>
       <span>{label}</span>
       <input
         {...input}
+        ref={ref}
         value={draft ?? value}
         onChange={({ target }) => setDraft(target.value)}
-        onBlur={({ target }) => finish(target.validity.valid)}
+        onBlur={finish}
         onKeyDown={(event) => isEnter(event) && event.currentTarget.blur()}
       />
     </label>
   )
 }
 
+interface AddProps {
+  /** Differs from that of each other input. */
+  name: string
+  label: string
+  add(text: string): Promise<unknown>
+}
+
 /** Adds its text at Enter, and when the user leaves the input. */
-export function AddInput({ label, add }: { label: string; add(text: string): Promise<unknown> }) {
-  const [text, setText] = useState('')
+export function AddInput({ name, label, add }: AddProps) {
+  const [text, setText] = useDraft(name)
   function submit(event: SyntheticEvent) {
     event.preventDefault()
-    setText('')
-    if (text.trim()) add(text.trim()).catch(report)
+    setText(null)
+    if (text?.trim()) add(text.trim()).catch(report)
   }
   return (
     <form className="add" onSubmit={submit}>
@@ -48,7 +75,7 @@ export function AddInput({ label, add }: { label: string; add(text: string): Pro
         aria-label={label}
         placeholder={`+ ${label}`}
         autoComplete="off"
-        value={text}
+        value={text ?? ''}
         onChange={({ target }) => setText(target.value)}
         // The input stays the active element while the user is in another window.
         onBlur={(event) => event.target !== document.activeElement && submit(event)}
@@ -56,6 +83,9 @@ export function AddInput({ label, add }: { label: string; add(text: string): Pro
     </form>
   )
 }
+
+/** Covers the page for a moment, so that the second half of a double tap hits nothing that has just appeared. */
+export const TapShield = () => <div className="tap-shield" />
 
 type TagProps = { name: string; removes?: boolean; onClick?(): void }
 

@@ -1,5 +1,6 @@
 import { EditorView, keymap, placeholder } from '@codemirror/view'
 import { useEffect, useRef, useState } from 'react'
+import { useSync } from 'skerry/react'
 import { SkerryProvider } from 'skerry/yjs'
 import { yCollab, yUndoManagerKeymap } from 'y-codemirror.next'
 import * as Y from 'yjs'
@@ -17,6 +18,11 @@ const SETUP = [
 export function Description({ path }: { path: string }) {
   const parent = useRef<HTMLDivElement>(null)
   const [problem, setProblem] = useState('')
+  const isRefused = useSync(client).refused.some(({ write }) => write.path.startsWith(`${path}/`))
+  // The client retries a refused edit, and its error ends when that succeeds.
+  useEffect(() => {
+    if (!isRefused) setProblem('')
+  }, [isRefused])
   useEffect(() => {
     const doc = new Y.Doc()
     const awareness = cursorsOf(doc)

@@ -1,14 +1,12 @@
 import { generateKeyBetween } from 'fractional-indexing'
 import { useWatch } from 'skerry/react'
-import { AddInput, Field, Tag } from './controls.tsx'
+import { AddInput, Field, Tag, TapShield, TaskPath } from './controls.tsx'
 import { Description } from './description.tsx'
 import { client, closeTexts, report } from './session.ts'
 import { COLUMNS, deleteTask, PRIORITIES, type Status, type Task } from './tasks.ts'
+import { blur } from './use-open-task.ts'
 
 const showModal = (dialog: HTMLDialogElement | null) => dialog?.showModal()
-
-/** Closing must save the field that is being edited. */
-const blur = () => document.querySelector<HTMLElement>(':focus')?.blur()
 
 export function Details({ team, id, onClose }: { team: string; id: string; onClose(): void }) {
   const { value: entry } = useWatch(client, `teams/${team}/tasks/${id}`)
@@ -18,52 +16,65 @@ export function Details({ team, id, onClose }: { team: string; id: string; onClo
   const edit = (changes: Partial<Task>) => client.patch(path, changes).catch(report)
   const setTag = (name: string, value: true | null) =>
     client.patch(path, { tags: { [name]: value } }).catch(report)
+  async function addTag(name: string) {
+    // A patch refuses keys such as `$set`.
+    if (name.startsWith('$')) throw new Error("A tag can't begin with $.")
+    await setTag(name.toLowerCase(), true)
+  }
   const removeTag = (name: string) => confirm(`Remove the tag "${name}"?`) && setTag(name, null)
   const textPath = `teams/${team}/texts/${id}`
   async function remove() {
     if (!confirm('Delete this task?')) return
+    onClose()
     await closeTexts(textPath)
     await deleteTask(client, team, id, task.title).catch(report)
   }
   return (
     <dialog ref={showModal} onCancel={blur} onClose={onClose} closedby="any" aria-label="Task">
+      <TapShield />
       <form method="dialog" onSubmit={blur}>
         <button aria-label="Close">✕</button>
       </form>
-      <Field label="Title" value={task.title} save={(title) => edit({ title })} required />
-      <div className="fields">
-        <label>
-          Status
-          <select value={task.status} onChange={(e) => edit({ status: e.target.value as Status })}>
-            {Object.entries(COLUMNS).map(([status, name]) => (
-              <option key={status} value={status} label={name} />
-            ))}
-          </select>
-        </label>
-        <label>
-          Priority
-          <select value={task.priority} onChange={(e) => edit({ priority: +e.target.value })}>
-            {PRIORITIES.map((name, priority) => (
-              <option key={name} value={priority} label={name} />
-            ))}
-          </select>
-        </label>
-        <Field
-          label="Due"
-          type="date"
-          // The input takes "27" for the year 0027.
-          min="2000-01-01"
-          value={task.due}
-          save={(due) => edit({ due })}
-          required
-        />
-      </div>
+      <TaskPath value={path}>
+        <Field label="Title" value={task.title} save={(title) => edit({ title })} required />
+        <div className="fields">
+          <label>
+            Status
+            <select
+              value={task.status}
+              onChange={(e) => edit({ status: e.target.value as Status })}
+            >
+              {Object.entries(COLUMNS).map(([status, name]) => (
+                <option key={status} value={status} label={name} />
+              ))}
+            </select>
+          </label>
+          <label>
+            Priority
+            <select value={task.priority} onChange={(e) => edit({ priority: +e.target.value })}>
+              {PRIORITIES.map((name, priority) => (
+                <option key={name} value={priority} label={name} />
+              ))}
+            </select>
+          </label>
+          <Field
+            label="Due"
+            type="date"
+            // The input takes "27" for the year 0027, and years of five digits.
+            min="2000-01-01"
+            max="2099-12-31"
+            value={task.due}
+            save={(due) => edit({ due })}
+            required
+          />
+        </div>
+      </TaskPath>
       <h3>Tags</h3>
       <div className="row">
         {Object.keys(task.tags ?? {}).map((name) => (
           <Tag key={name} name={name} removes onClick={() => removeTag(name)} />
         ))}
-        <AddInput label="Add a tag" add={(name) => setTag(name.toLowerCase(), true)} />
+        <AddInput name={`${path} tags`} label="Add a tag" add={addTag} />
       </div>
       <h3>Description</h3>
       <Description path={textPath} />
@@ -102,6 +113,7 @@ function Checklist({ team, id }: { team: string; id: string }) {
         </div>
       ))}
       <AddInput
+        name={glob}
         label="Add an item"
         add={(text) => client.push(glob, { text, done: false, position })}
       />

@@ -3,6 +3,7 @@ import { useWatch } from 'skerry/react'
 import { SkerryProvider } from 'skerry/yjs'
 import * as Y from 'yjs'
 import { client, closeText, openTexts, report } from './session.ts'
+import { readText } from './texts.ts'
 
 /**
  * A device that is offline can still write on a task that somebody has deleted. The node takes those checklist items
@@ -65,14 +66,4 @@ function Text({ path }: { path: string }) {
     return () => void closeText(provider)
   }, [path])
   return text && <q>{text}</q>
-}
-
-/** Yjs holds back the edits of a text that it lacks, such as a deleted one. This appends their characters. */
-function readText(doc: Y.Doc): string {
-  let text = doc.getText('body').toString()
-  const heldBack = doc.store.pendingStructs?.update
-  for (const struct of heldBack ? Y.decodeUpdateV2(heldBack).structs : [])
-    if (struct instanceof Y.Item && struct.content instanceof Y.ContentString)
-      text += struct.content.str
-  return text
 }

@@ -2,7 +2,8 @@ import { useEffect, useState } from 'react'
 import type { RefusedWrite } from 'skerry/client'
 import { useSync, useWatch } from 'skerry/react'
 import { client, report } from './session.ts'
-import { COLUMNS, PRIORITIES, type Status } from './tasks.ts'
+import { COLUMNS, formatDate, PRIORITIES, type Status } from './tasks.ts'
+import { readRefusedText } from './texts.ts'
 
 const { sync } = client
 
@@ -67,6 +68,7 @@ function Refused({ writes }: { writes: RefusedWrite[] }) {
   // Later edits of a description need the refused ones, so those stay while the user has the task.
   const isGone = hasLeft || isMissing
   const paths = writes.map((each) => each.write.path).filter((path) => isGone || !isText(path))
+  const description = readRefusedText(writes.filter(({ write }) => isText(write.path)))
   function discard() {
     if (!confirm('Discard your change?')) return
     for (const path of paths) sync.dismiss(path, 'refused').catch(report)
@@ -87,6 +89,7 @@ function Refused({ writes }: { writes: RefusedWrite[] }) {
         {writes.map(({ write }, at) => (
           <Values key={at} path={write.path} data={write.data} />
         ))}
+        {description && <q>Description: {description}</q>}
       </span>
       {!isDeleted && <button onClick={() => sync.retry().catch(report)}>Try again</button>}
       {paths.length > 0 && <button onClick={discard}>Discard</button>}
@@ -146,7 +149,7 @@ function describe(field: string, value: unknown): string {
     case 'priority':
       return `Priority: ${PRIORITIES[value as number]}`
     case 'due':
-      return `Due: ${new Date(`${value}T00:00`).toLocaleDateString([], { dateStyle: 'medium' })}`
+      return `Due: ${formatDate(String(value))}`
     case 'tags': {
       const tags = Object.entries(value ?? {})
       return `Tags: ${tags.map(([name, isSet]) => (isSet ? name : `not ${name}`)).join(', ')}`

@@ -47,6 +47,7 @@ export async function signOut() {
   if (unsent && !confirm('Some changes exist only on this device. Discard them?')) return
   await client.erase({ unsent })
   delete localStorage.token
+  sessionStorage.clear()
   location.reload()
 }
 

@@ -57,3 +57,11 @@ export function dateIn(days: number): string {
   const date = new Date(Date.UTC(now.getFullYear(), now.getMonth(), now.getDate() + days))
   return date.toISOString().slice(0, 10)
 }
+
+/** Leaves out the present year. A value that is no date, as from another program, shows as it is. */
+export function formatDate(value: string): string {
+  const date = new Date(`${value}T00:00`)
+  if (Number.isNaN(date.getTime())) return value
+  const year = date.getFullYear() === new Date().getFullYear() ? undefined : 'numeric'
+  return date.toLocaleDateString([], { year, month: 'short', day: 'numeric' })
+}
