@@ -2,13 +2,11 @@ import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { type Browser, storedText } from '../browser/chromium.ts'
 import { answerDialogs } from '../browser/phone.ts'
+import type { Mailbox } from '../support/mail-server.ts'
 
 export const PATIENCE = { timeout: 90_000 }
 
 const PASSWORD = 'a long password'
-
-/** Resolves to the link of the next mail to an address. */
-export type Mailbox = (address: string) => Promise<string>
 
 /** A user of the chat starter, in a browser of their own. */
 export class ChatUser {

@@ -1,18 +1,15 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { copyFileSync, writeFileSync } from 'node:fs'
-import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { generate } from 'selfsigned'
-import { SMTPServer } from 'smtp-server'
-import { expect, onTestFinished } from 'vitest'
+import { onTestFinished } from 'vitest'
 import { LinkProxy } from '../../src/testing/proxy.ts'
 import { scratchDir } from '../cli/command.ts'
 import { createKeyPair } from '../features/backup/continuous.ts'
 import { read } from '../repo/sources.ts'
 import { freePort } from '../support/free-port.ts'
+import { startMailServer } from '../support/mail-server.ts'
 import { BUCKET, S3Server } from '../support/s3-server.ts'
-import { type Mailbox, PATIENCE } from './chat-user.ts'
 import { background, newProject } from './project.ts'
 
 const BLOCKS = Array.from(
@@ -32,29 +29,6 @@ export function step(text: string): string {
   return block
 }
 
-async function mailServer() {
-  const mails: { to: string; link: string }[] = []
-  const server = new SMTPServer({
-    disabledCommands: ['AUTH', 'STARTTLS'],
-    disableReverseLookup: true,
-    onData: (stream, { envelope }, done) =>
-      void text(stream).then((mail) => {
-        const [link] = /https:\S+/.exec(mail.replaceAll('=\r\n', '').replaceAll('=3D', '='))!
-        mails.push({ to: envelope.rcptTo[0]!.address, link })
-        done()
-      }),
-  })
-  const port = await freePort()
-  await once(server.listen(port, '127.0.0.1'), 'listening')
-  onTestFinished(() => server.close())
-  const mailbox: Mailbox = async (address) => {
-    const next = () => mails.findIndex(({ to }) => to === address)
-    await expect.poll(next, PATIENCE).not.toBe(-1)
-    return mails.splice(next(), 1)[0]!.link
-  }
-  return { url: `smtp://127.0.0.1:${port}`, mailbox }
-}
-
 /** Starts an S3 server behind a line that a test can cut. */
 async function startBucket() {
   const s3 = await S3Server.start()
@@ -70,7 +44,7 @@ async function startBucket() {
  * @param adapt changes the project in that folder before it is built
  */
 export async function deploy(starter: string, adapt?: (cwd: string) => void) {
-  const [cwd, disks, smtp] = [await newProject(starter), scratchDir(), await mailServer()]
+  const [cwd, disks, smtp] = [await newProject(starter), scratchDir(), await startMailServer()]
   adapt?.(cwd)
   const bucket = await startBucket()
   const { encryptTo, identity } = await createKeyPair()

@@ -35,7 +35,7 @@ export function Form({ button, danger, submit, children }: FormProps) {
       .finally(() => setWaiting(false))
   }
   return (
-    <form className="form" onSubmit={onSubmit}>
+    <form className="form" onSubmit={onSubmit} onChange={() => setProblem('')}>
       {children}
       {problem && <p role="alert">{problem}</p>}
       <button className={danger ? 'primary danger' : 'primary'} disabled={isWaiting}>

@@ -76,7 +76,7 @@ export function History({ group, latest, nameOf }: Props) {
                 <small>
                   {isSent ? TIME.format(data.arrived) : refused ? 'Not sent' : 'Waiting'}
                 </small>
-                {isSent && (isMine || isOwner) && (
+                {!refused && (isMine || isOwner) && (
                   <button aria-label="Delete for everybody" onClick={() => remove(path)}>
                     ×
                   </button>

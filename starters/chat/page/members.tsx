@@ -2,9 +2,11 @@ import { useEffect, useState } from 'react'
 import { useSync } from 'skerry/react'
 import { Avatar, Dialog } from './controls.tsx'
 import { inviteLink } from './links.ts'
-import { ask, auth, useSession } from './session.ts'
+import { ask, auth, report, useSession } from './session.ts'
 
 type Member = typeof auth.$Infer.Member
+
+const RELOAD_MS = 3000
 
 export function Members(props: { group: string; name: string; onClose(): void }) {
   const { group: organizationId, name, onClose } = props
@@ -13,17 +15,25 @@ export function Members(props: { group: string; name: string; onClose(): void })
   const [members, setMembers] = useState<Member[]>([])
   const [link, setLink] = useState('')
   const [problem, setProblem] = useState('')
-  const show = (error: Error) => setProblem(error.message)
 
   async function load() {
-    setMembers((await ask(auth.organization.listMembers({ query: { organizationId } }))).members)
+    try {
+      setMembers((await ask(auth.organization.listMembers({ query: { organizationId } }))).members)
+      setProblem('')
+    } catch (error) {
+      setProblem((error as Error).message)
+    }
   }
-  useEffect(() => void load().catch(show), [])
+  // Members are no entries, so no watch reports who joins or leaves.
+  useEffect(() => {
+    void load()
+    const timer = setInterval(load, RELOAD_MS)
+    return () => clearInterval(timer)
+  }, [])
 
   /** Makes a click handler that asks first. */
   const confirmed = (question: string, action: () => Promise<unknown>) => () => {
-    setProblem('')
-    if (confirm(question)) action().catch(show)
+    if (confirm(question)) action().catch(report)
   }
 
   async function invite() {
@@ -81,7 +91,7 @@ export function Members(props: { group: string; name: string; onClose(): void })
         </label>
       )}
       {isOwner && !link && (
-        <button className="primary" onClick={() => invite().catch(show)}>
+        <button className="primary" onClick={() => invite().catch(report)}>
           Invite by a link
         </button>
       )}

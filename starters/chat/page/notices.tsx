@@ -28,7 +28,7 @@ export function Notices() {
       {refused
         .filter(({ write }) => write.path.startsWith('groups/'))
         .map((each) => (
-          <Refused key={each.write.path} {...each} />
+          <Refused key={each.write.stamp} {...each} />
         ))}
       {!!setAside && (
         <p role="alert">

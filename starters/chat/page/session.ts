@@ -15,6 +15,12 @@ export const account = followAccount(auth, (token) =>
   connect('/', { model, offline: 'chat', token, appVersion: APP_VERSION }),
 )
 
+/** Returns the user of this device, also after their session has ended. */
+export function findUser(): AccountUser | undefined {
+  const { state } = account
+  return state.status === 'expired' ? state.formerUser : state.user
+}
+
 export const Session = createContext<{ user: AccountUser; client: Client } | null>(null)
 
 export const useSession = () => use(Session)!

@@ -1,24 +1,35 @@
 import { type ReactNode, useState } from 'react'
 import { Form, NameInput } from './controls.tsx'
-import { mailLink, useInvitation } from './links.ts'
+import { forgetPasswordToken, RESET_PAGE, useInvitation } from './links.ts'
 import { account, ask, auth } from './session.ts'
 
 const TITLES = { signIn: 'Sign in', signUp: 'Sign up', reset: 'Reset your password' }
 
+export const EXPIRED = 'That link has expired. Ask for a new one.'
+
 type Mode = keyof typeof TITLES
 
-export function SignIn({ notice, onDone }: { notice?: string; onDone?(): void }) {
+interface SignInProps {
+  firstMode?: Mode
+  /** Shown in the first mode. */
+  notice?: string
+  onDone?(): void
+}
+
+export function SignIn({ firstMode = 'signIn', notice, onDone }: SignInProps) {
   const invitation = useInvitation()
-  const [mode, setMode] = useState<Mode>('signIn')
+  const [mode, setMode] = useState(firstMode)
   const [mailedTo, setMailedTo] = useState('')
 
   async function submit({ name, email, password }: Record<string, string>) {
     if (mode === 'signUp') await ask(auth.signUp.email({ name: name.trim(), email, password }))
-    else if (mode === 'reset') await ask(auth.requestPasswordReset({ email, redirectTo: '/' }))
+    else if (mode === 'reset')
+      await ask(auth.requestPasswordReset({ email, redirectTo: RESET_PAGE }))
     else {
       try {
         await ask(auth.signIn.email({ email, password }))
         await account.refresh()
+        forgetPasswordToken()
         return onDone?.()
       } catch (error) {
         // An address that is not verified gets its link again.
@@ -41,6 +52,7 @@ export function SignIn({ notice, onDone }: { notice?: string; onDone?(): void })
       <Card title="Check your mail">
         <p>
           Open the link in the mail to <b>{mailedTo}</b>.
+          {mode !== 'reset' && ' In another browser, it asks you for a new password.'}
           {mode === 'signUp' && ' If you have an account already, no mail comes: sign in instead.'}
         </p>
         {switchTo('signIn', 'Back to the sign-in')}
@@ -48,8 +60,7 @@ export function SignIn({ notice, onDone }: { notice?: string; onDone?(): void })
     )
   return (
     <Card title={TITLES[mode]}>
-      {notice && mode === 'signIn' && <p role="alert">{notice}</p>}
-      {mailLink.error && <p role="alert">That link has expired. Ask for a new one.</p>}
+      {notice && mode === firstMode && <p role="alert">{notice}</p>}
       {invitation && <p>You are invited to a group. Sign in or sign up to join it.</p>}
       <Form key={mode} button={mode === 'reset' ? 'Send a link' : TITLES[mode]} submit={submit}>
         {mode === 'signUp' && <NameInput label="Your name" autoComplete="name" />}
@@ -66,23 +77,39 @@ export function SignIn({ notice, onDone }: { notice?: string; onDone?(): void })
   )
 }
 
-/** A reset link leads here. So does a verification in another browser, since a stranger may have chosen the first password. */
-export function NewPassword({ token, onDone }: { token: string; onDone(): void }) {
-  const [isSaved, setSaved] = useState(false)
+interface NewPasswordProps {
+  token: string
+  onSaved(): void
+  /** Missing if the user has no password, and so must not leave. */
+  onCancel?(): void
+}
+
+/** A reset link leads here. So does a verification in another browser, which drops the first password. */
+export function NewPassword({ token, onSaved, onCancel }: NewPasswordProps) {
+  const [hasExpired, setExpired] = useState(false)
   async function submit({ password }: Record<string, string>) {
-    await ask(auth.resetPassword({ token, newPassword: password }))
+    try {
+      await ask(auth.resetPassword({ token, newPassword: password }))
+    } catch (error) {
+      if ((error as Error).cause !== 'INVALID_TOKEN') throw error
+      return setExpired(true)
+    }
     await account.refresh()
-    setSaved(true)
+    onSaved()
   }
-  // A new password ends all sessions, also the one that a verification has just begun.
-  if (isSaved) return <SignIn notice="Your password is saved. Sign in with it." onDone={onDone} />
+  if (hasExpired) return <SignIn firstMode="reset" notice={EXPIRED} onDone={onCancel} />
   return (
     <Card title="Choose a password">
-      <p>You then sign in with it.</p>
+      {!onCancel && (
+        <p>
+          Your address is verified. You signed up in another browser, so for your safety{' '}
+          <b>that password no longer works</b>. Enter it again, or choose a new one.
+        </p>
+      )}
       <Form button="Save" submit={submit}>
         <Password isNew />
       </Form>
-      <button onClick={onDone}>Cancel</button>
+      {onCancel && <button onClick={onCancel}>Cancel</button>}
     </Card>
   )
 }

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { account, useSession } from './session.ts'
+import { account, findUser, useSession } from './session.ts'
 
 const PREFIX = 'draft '
 
@@ -15,9 +15,11 @@ export function useDraft(group: string) {
   return [draft, save] as const
 }
 
-// A sign-out or the deletion of the account leaves no draft on the device.
-account.subscribe(({ status }) => {
-  if (status !== 'signed-out') return
-  for (const key of Object.keys(localStorage))
-    if (key.startsWith(PREFIX)) localStorage.removeItem(key)
+// A sign-out or the deletion of an account erases that user's drafts. Those of a user whose session has ended stay.
+let lastUser = findUser()
+account.subscribe((state) => {
+  if (state.status === 'signed-out' && lastUser)
+    for (const key of Object.keys(localStorage))
+      if (key.startsWith(`${PREFIX}${lastUser.id} `)) localStorage.removeItem(key)
+  lastUser = findUser()
 })
