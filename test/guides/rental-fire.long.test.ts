@@ -72,7 +72,14 @@ test('the rental app loses its machine under load, and sells again after one com
       const id = `${name}-${sold.length}`
       sold.push(id)
       await client.set(`${AT}/items/${id}`, { name: id, centsPerDay: CENTS })
-      await call('book', { id, customer: 'kai', item: id, from: '2090-01-01', to: '2090-01-01' })
+      await call('book', {
+        id,
+        customer: 'kai',
+        item: id,
+        from: '2090-01-01',
+        to: '2090-01-01',
+        centsPerDay: CENTS,
+      })
       await call('invoice', { id })
     }
     async function keepSelling(): Promise<void> {
