@@ -26,6 +26,7 @@ import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { tasksScenario } from './tasks/scenario.ts'
+import { backlogsScenario } from './tills/backlogs.ts'
 import { carersScenario } from './tills/carers.ts'
 import { encryptedTillsScenario, quotasScenario, tillsScenario } from './tills/season.ts'
 import { conflictsScenario } from './tills/conflicts.ts'
@@ -86,6 +87,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     encryptedTillsScenario(),
     quotasScenario(),
     reloadsScenario(),
+    backlogsScenario(),
     conflictsScenario(),
     carersScenario,
     tokensScenario,

@@ -60,6 +60,8 @@ export class Shop<N extends ShopNode = Node> {
   /** Called with each write that a user sends, before the node decides on it. */
   onDelivery: (user: string, path: string, data: string, write: ClientWrite) => void = () =>
     undefined
+  /** The most writes that one delivery has had. */
+  largestDelivery = 0
   /** Called with each message to a user. */
   onSent: (user: string, text: string) => void = () => undefined
   readonly conditional: Conditional | undefined
@@ -255,6 +257,7 @@ export class ShopSession {
         : shop.mayWrite(name, path))
     const by = { name, authenticated: true, may, conditions }
     const items = readDelivery(json, by)
+    shop.largestDelivery = Math.max(shop.largestDelivery, items.flat().length)
     for (const write of items.flat()) shop.onDelivery(name, write.path, write.data, write)
     const refusals = items.map((item) =>
       [item].flat().every(({ path }) => shop.mayWrite(name, path))
