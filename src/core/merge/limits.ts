@@ -1,8 +1,6 @@
-import type { Entry } from '../entry.ts'
 import { skerryError } from '../errors.ts'
 import type { Version } from './encoding/paged.ts'
 import { tallyBytes } from './encoding/pages.ts'
-import { versionIn } from './entries.ts'
 import { amountsIn, type Edit } from './rule/addition.ts'
 import { leavesOf } from './rule/changes.ts'
 import { removedKeys } from './rule/removals.ts'
@@ -31,8 +29,8 @@ export class Room {
   /** The changed fields that the entry has. Removed ones have a bound of their own. */
   readonly #keys: Set<string>
 
-  constructor(entry: Entry) {
-    this.#version = versionIn(entry)
+  constructor(version: Version) {
+    this.#version = version
     this.#keys = new Set(this.#version.fields.keys())
     for (const key of removedKeys(this.#version)) this.#keys.delete(key)
   }

@@ -113,7 +113,7 @@ export class DeliveryCharge {
    */
   settle(results: readonly DeliveryResult[]): void {
     const stored = this.#items.filter((_, at) => isStored(results[at]))
-    this.#allowance.refund(costOfItems(this.#items.filter((item) => !stored.includes(item))))
+    this.#allowance.refund(costOfItems(this.#items.filter((_, at) => !isStored(results[at]))))
     const taken = this.#items.filter(
       (_, at) => typeof results[at] === 'string' || isStored(results[at]),
     )

@@ -8,6 +8,7 @@ import {
   isObject,
   MAX_FIELD_DEPTH,
   Room,
+  versionIn,
 } from '../../core/merge/merge.ts'
 import { changedPointersIn } from './operations.ts'
 
@@ -39,7 +40,7 @@ export class PatchEdit {
   }
 
   /** Returns undefined if the patch counts as a write of the whole entry. */
-  readonly of = (stored: Entry): Edit | undefined => this.#at(stored).edit
+  readonly of = (stored: Entry): Edit | undefined => this.#amounts ?? this.#at(stored).edit
 
   /**
    * Returns the cost of a patch that has to merge, as a weighted count of fields; 0 for other patches.
@@ -56,7 +57,7 @@ export class PatchEdit {
 
   #at(stored: Entry) {
     if (this.#known?.held === stored) return this.#known
-    const room = new Room(stored)
+    const room = new Room(versionIn(stored))
     return (this.#known = { held: stored, room, edit: this.#amounts ?? this.#find(stored, room) })
   }
 

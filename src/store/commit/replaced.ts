@@ -78,7 +78,7 @@ function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {
 
 /** True if an entry has its timestamp from this node, or from one of its devices, which follow its clock. */
 function isDatedBy(nodeId: string, entry: Entry): boolean {
-  return timestampOrigin(entry) === nodeId || timestampingNode(entry) === nodeId
+  return timestampingNode(entry) === nodeId || timestampOrigin(entry) === nodeId
 }
 
 /** True if a version was written at this node, by itself or by a device, and is open to a clock correction. */
@@ -87,10 +87,9 @@ export function isOwn(
   nodeId: string,
 ): boolean {
   if (from !== '') return false
-  if (timestampOrigin(entry) === nodeId) return true
   // Earlier releases did not record which timestamps a device's write has replaced.
   const hasFloor = replaced ? replaced.known < timestampOf(entry) : entry.updated === 0n
-  return hasFloor && timestampingNode(entry) === nodeId
+  return (hasFloor && timestampingNode(entry) === nodeId) || timestampOrigin(entry) === nodeId
 }
 
 /** True if the stored version was written at this node, and no peer has acknowledged it yet. */

@@ -22,12 +22,15 @@ export function isFormat4({ members }: Entry): boolean {
 }
 
 /** Encodes all of a version but its data and its pages. Times are relative to `timestamp`. */
-export function packHead({ whole, fields, object }: Version, timestamp: bigint): Uint8Array {
+export function packHead(
+  { whole, fields, object }: Omit<Version, 'pages'>,
+  timestamp: bigint,
+): Uint8Array {
   const writer = new FieldWriter(timestamp)
   // Store the full author of a delete or revert, so that it survives later merges. For other writes, store the origin.
   const isSigned = whole.instead === null || isRevert(whole)
   writer.author(isSigned ? whole.author : { origin: whole.author.origin })
-  const tuples = Array.from(fields, ([key, { assignment, added, doubted }]) => [
+  const tuples = [...fields].map(([key, { assignment, added, doubted }]) => [
     key,
     writer.write(assignment),
     ...(added ? [writer.write(added)] : []),
@@ -41,7 +44,11 @@ export function packHead({ whole, fields, object }: Version, timestamp: bigint):
 /** Returns the pages at the end of an entry's merge metadata. */
 export function pagesIn({ members }: Entry): Pages {
   if (members?.[0] !== MARK) return NO_PAGES
-  return members.subarray(4 + ((members[1]! << 16) | (members[2]! << 8) | members[3]!))
+  return members.subarray(findHeadEnd(members))
+}
+
+function findHeadEnd(members: Uint8Array): number {
+  return 4 + ((members[1]! << 16) | (members[2]! << 8) | members[3]!)
 }
 
 /** Removes the ledger from an entry. The rest still records the last change of each field, but can't be merged. */
@@ -56,7 +63,7 @@ export function withoutPages(entry: Entry): Entry {
  */
 export function unpackMergeMetadata(entry: Entry): Version {
   const { created, data } = entry
-  const head = withoutPages(entry).members!.subarray(4)
+  const head = entry.members!.subarray(4, findHeadEnd(entry.members!))
   const [authors, age, hidden, ...tuples] = readTuple(unpack(head), 'merge metadata')
   const reader = new FieldReader(timestampOf(entry), authors)
   const fields = new Map<string, Field>()

@@ -93,11 +93,12 @@ function isAddition(edit: Edit): boolean {
 
 /** Lists the fields that an edit names, by key, each with its amount if it has one. */
 export function leavesOf(edit: Edit, outer?: string): [key: string, amount: bigint | undefined][] {
-  return [...edit].flatMap(([name, change]) =>
-    typeof change === 'object'
-      ? leavesOf(change, keyOf(name, outer))
-      : [[keyOf(name, outer), change]],
-  )
+  const leaves: [string, bigint | undefined][] = []
+  for (const [name, change] of edit) {
+    if (typeof change !== 'object') leaves.push([keyOf(name, outer), change])
+    else for (const leaf of leavesOf(change, keyOf(name, outer))) leaves.push(leaf)
+  }
+  return leaves
 }
 
 /** Compares two values of one field of `data`. Avoids parsing for long data, since that would hold up a commit. */

@@ -162,9 +162,13 @@ export function appended(ledger: Ledger, row: AdditionRow): Ledger {
   let last = ledger.rows.at(-1)?.serial ?? 0n
   for (const tally of ledger.tallies)
     if (tally.serial > last && sourceOf(tally) === row.source) last = tally.serial
+  return { ...ledger, rows: [...ledger.rows, { ...row, serial: raiseSerial(row.serial, last) }] }
+}
+
+/** Returns the serial number of a row that arrives at the time `now`, and follows the number `last`. */
+export function raiseSerial(now: bigint, last: bigint): bigint {
   // Step by a part of the time, or a node whose disk was put back would use a number again.
-  const serial = row.serial > last ? row.serial : last + 1n + (row.serial % 65_521n)
-  return { ...ledger, rows: [...ledger.rows, { ...row, serial }] }
+  return now > last ? now : last + 1n + (now % 65_521n)
 }
 
 /** Moves the first `count` rows into the tallies of their sources, which keep at most `most` steps. */

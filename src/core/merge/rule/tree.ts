@@ -50,6 +50,11 @@ export class FieldTree {
     this.#root = valuesOf(text)
   }
 
+  /** The number of top-level fields. */
+  get size(): number {
+    return this.#root.size
+  }
+
   get text(): string {
     return textOf(this.#root)
   }
@@ -102,6 +107,7 @@ export class FieldTree {
 
 function textOf(value: string | Branch): string {
   if (typeof value === 'string') return value
-  const fields = Array.from(value, ([name, inner]) => `${JSON.stringify(name)}:${textOf(inner)}`)
+  const fields: string[] = []
+  for (const [name, inner] of value) fields.push(`${JSON.stringify(name)}:${textOf(inner)}`)
   return `{${fields.join()}}`
 }
