@@ -1,4 +1,5 @@
 import type { Draft } from '../../client/writes.ts'
+import { MAX_GROWN_DELIVERY_BYTES } from '../../core/protocol/delivery.ts'
 import { Cluster, type ClusterPlan } from '../cluster.ts'
 import type { Scenario } from '../scenario.ts'
 import { converge, stopAll } from '../settle.ts'
@@ -51,6 +52,7 @@ class Backlog {
     })
     this.#cluster = new Cluster(world, { topology: 'star', size: 2, state, ...base })
     this.#shop = new Shop(this.#cluster.nodes[1]!)
+    this.#shop.deliveryBytes = MAX_GROWN_DELIVERY_BYTES
     this.#shop.onDelivery = () => void this.#arrived++
     this.#till = new Till(world, 'till', this.#shop, false)
     this.#till.kept = [STOCK]

@@ -60,6 +60,8 @@ export class Shop<N extends ShopNode = Node> {
   /** Called with each write that a user sends, before the node decides on it. */
   onDelivery: (user: string, path: string, data: string, write: ClientWrite) => void = () =>
     undefined
+  /** See {@link Hello.deliveryBytes}. */
+  deliveryBytes: number | undefined
   /** The most writes that one delivery has had. */
   largestDelivery = 0
   /** Called with each message to a user. */
@@ -167,6 +169,7 @@ export class ShopSession {
       principal: user,
       rights: { read, write: ['**'], delete: ['**'], monitor: [], admin: [] },
       conditional,
+      deliveryBytes: shop.deliveryBytes,
       ...this.#recovery?.greeting,
     }
     peer.send(`0\n${greetingJson(hello, store.time())}`)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ClientError } from '../../../src/client/error.ts'
-import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
+import { Deliveries } from '../../../src/client/offline/outbox/delivery.ts'
 import { settlementOf } from '../../../src/client/offline/outbox/settlement.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
 
@@ -11,7 +11,7 @@ test('a delete after a refused set is unconditional, so a retry of the set canno
     { kind: 'delete', path: 'refused', stamp: 2n },
     { kind: 'delete', path: 'other', stamp: 3n },
   ]
-  const [delivery] = deliveriesOf({ client: 'c', writes, refused, retried: new Set() })
+  const [delivery] = new Deliveries({ client: 'c', writes, refused, retried: new Set() })
   const sent = delivery!.texts.map((text) => JSON.parse(text) as { path: string; ifExists?: true })
   expect(sent.map(({ path, ifExists = false }) => ({ path, ifExists }))).toEqual([
     { path: 'refused', ifExists: false },

@@ -38,7 +38,7 @@ function answer(store: OutboxStore, write: PendingWrite, result: WriteResult, is
   return store.settle({ ...settlementOf([write], [result]), isBacklog })
 }
 
-function restamp(store: OutboxStore): Promise<void> {
+function restamp(store: OutboxStore): Promise<unknown> {
   return store.rewrite((record, writes) => [
     record,
     writes.map((write) => ({ ...write, stamp: X - 100n, setBack: 100n })),

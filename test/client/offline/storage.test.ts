@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { deliveriesOf, exclusively } from '../../../src/client/offline/outbox/delivery.ts'
+import { Deliveries, exclusively } from '../../../src/client/offline/outbox/delivery.ts'
 import { lifetimeOf } from '../../../src/client/offline/storage/open.ts'
 import type { Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
@@ -198,7 +198,7 @@ describe('the storage', () => {
 test('a delivery has at most 100 writes, parts of batches included, and one client', () => {
   const sizes = (writes: PendingWrite[]) =>
     Array.from(
-      deliveriesOf({ client: 'c', writes, refused: [], retried: new Set() }),
+      new Deliveries({ client: 'c', writes, refused: [], retried: new Set() }),
       ({ writes }) => writes.length,
     )
   const many = Array.from({ length: 201 }, (_, n) => set('a', BigInt(n + 1)))

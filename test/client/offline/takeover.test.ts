@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
+import { Deliveries } from '../../../src/client/offline/outbox/delivery.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { takeOver } from '../../../src/client/offline/session/takeover.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
@@ -68,7 +68,7 @@ test.each([
       const setBack = setBackMs * 1_000_000n
       const write = { kind: 'set', path: 'sale', data: 1, outbox: 'a'.repeat(32) } as const
       const writes = [{ ...write, stamp: minted - setBack, setBack }]
-      const [delivery] = deliveriesOf({ client, writes, refused: [], retried: new Set() })
+      const [delivery] = new Deliveries({ client, writes, refused: [], retried: new Set() })
       return state.text.deliver(client, readDelivery(`[${delivery!.texts.join()}]`))
     }
     expect(await deliver('b'.repeat(32), 120_000n)).toEqual(['written'])

@@ -6,12 +6,14 @@ import {
   quotasScenario,
   tillsScenario,
 } from '../../../src/sim/tills/season.ts'
+import { backlogsScenario } from '../../../src/sim/tills/backlogs.ts'
 import { conflictsScenario } from '../../../src/sim/tills/conflicts.ts'
 import { copiesScenario } from '../../../src/sim/tills/copies.ts'
 import { reloadsScenario } from '../../../src/sim/tills/reloads.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import type { Delivery } from '../../../src/store/store.ts'
 import { expectFoundOut, failures, STORY_RUNS } from '../../sim/seeds.ts'
+import { runCount } from '../../support/tiers.ts'
 
 test('each sale that a page showed as kept is at the office once, and whole', async () => {
   expect(await failures(tillsScenario(), 4 * STORY_RUNS)).toEqual([])
@@ -30,6 +32,13 @@ test('the same holds if quotas delay their deliveries', async () => {
 
 test('a till that is queried and killed while it loads gives whole answers, and loses no sale', async () => {
   expect(await failures(reloadsScenario(), 3)).toEqual([])
+})
+
+test('a backlog of thousands of writes arrives once, through cuts and kills', async () => {
+  let largest = 0
+  const scenario = backlogsScenario({}, (writes) => (largest = Math.max(largest, writes)))
+  expect(await failures(scenario, runCount(1, { soak: 40 }))).toEqual([])
+  expect(largest).toBeGreaterThan(1000)
 })
 
 test('each edit that a till replaces unseen is reported, and nothing else', async () => {
