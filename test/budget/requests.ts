@@ -246,7 +246,7 @@ export class Requests {
     deliver: () => this.#delivery(this.#offline(this.#pick(['set', 'patch']), this.#data())),
     'deliver, many': () => {
       const write = () => this.#offline(this.#pick(['set', 'patch', 'add']), '{"name7":1}')
-      return this.#delivery(many(1 + this.#upTo(99), write))
+      return this.#delivery(many(1 + this.#upTo(999), write))
     },
     'deliver, receipts': () => {
       const steps = many(12, (at) => `${at + 1}:1`).replaceAll(',', ' ')

@@ -49,7 +49,7 @@ test('writes that ask for a commit on a lone node in memory are stored and not c
 const write = { kind: 'set', path: 'a', data: 1, stamp: 2 }
 const outbox = 'c'.repeat(32)
 test.each<[string, object[]]>([
-  ['101 writes', Array<object>(101).fill(write)],
+  ['1,001 writes', Array<object>(1001).fill(write)],
   ['an unknown kind', [{ ...write, kind: 'push' }]],
   ['no path', [{ ...write, path: 1 }]],
   ['a short outbox', [{ ...write, outbox: 'c', after: 1 }]],
@@ -57,7 +57,7 @@ test.each<[string, object[]]>([
   ['an empty span', [{ ...write, outbox, after: 2 }]],
 ])('writes in a delivery with %s are refused', (_, writes) => {
   const read = (all: object[]) => readDelivery(JSON.stringify(all))
-  expect(read(Array<object>(100).fill({ ...write, outbox, after: 1 }))).toHaveLength(100)
+  expect(read(Array<object>(1000).fill({ ...write, outbox, after: 1 }))).toHaveLength(1000)
   expect(() => read(writes)).toThrow(expect.objectContaining(code('LIVE_MESSAGE_INVALID')))
 })
 
