@@ -111,10 +111,9 @@ async function startShops({ options = {}, write, isFollowed, permission }: Rules
       const perform = ([kind, name, data]: Call) => {
         const request = { path: folder + name, by, ...(data && { data }) }
         const op = kind === 'add' ? { op: 'patch', form: kind } : { op: kind }
-        return state.text.perform({ ...request, ...op } as never).then(
-          ({ result }) => result,
-          String,
-        )
+        return state.text
+          .perform({ ...request, ...op } as never)
+          .then(({ result }) => result, String)
       }
       return Promise.all(step.direct.filter(([, name]) => name !== '*').map(perform))
     }
