@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from '@prometheus-io/client'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
-import type { MigrationReport } from '../core/fleet/report.ts'
+import type { BackupReport, MigrationReport } from '../core/fleet/report.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
@@ -126,6 +126,7 @@ export interface BuiltInFeature extends Feature {
   /** Counts the scheduled tasks that this node runs once it is not paused, apart from those for later times. */
   countDueTasks?(): Promise<number>
   migrationReports?(): readonly MigrationReport[]
+  backupReport?(): BackupReport
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly diagnoseRegion?: SyncOptions['diagnoseRegion']

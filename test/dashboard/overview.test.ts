@@ -84,19 +84,19 @@ test("a follower lists its leader's roles beside its own", async () => {
 test('a backup counts only once it is stored', async () => {
   const node = await runningNode({ memory: false, data: scratchDir() })
   const backUp = (dir: string) => run(['backup', dir, '--url', node.url])
-  const overview = async () => {
+  const readLastMs = async () => {
     // The time is saved before a later write.
     await node.state.set('a', 1)
-    return pageOf(node, 'overview')
+    return node.status().fleet[0]!.backup!.lastMs
   }
   const occupied = folderWith({ file: '' })
   expect((await backUp(occupied)).stderr).toContain('SKERRY_DIR_NOT_EMPTY')
   await expect(node.backupTo(occupied)).rejects.toThrow()
-  expect(await overview()).not.toHaveProperty('lastBackupMs')
+  expect(await readLastMs()).toBeUndefined()
   await (await fetch(`${node.url}/_skerry/backup`)).arrayBuffer()
-  expect(await overview()).not.toHaveProperty('lastBackupMs')
+  expect(await readLastMs()).toBeUndefined()
   expect(await backUp(scratchDir())).toMatchObject({ code: 0, stderr: '' })
-  expect(await overview()).toHaveProperty('lastBackupMs')
+  expect(await readLastMs()).toBeDefined()
 })
 
 test('the last writes omit the fields that a read filter removes, and the entries that it refuses', async () => {

@@ -30,6 +30,15 @@ export interface DiskReport {
   readonly medium?: 'postgres'
 }
 
+export interface BackupReport {
+  /** True if the node takes scheduled or continuous backups. */
+  readonly isScheduled: boolean
+  /** The time of its last whole backup, in Unix milliseconds. */
+  readonly lastMs?: number | undefined
+  /** Set if it has a continuous backup: the age of the oldest write or file that a restore would lack, or 0. */
+  readonly behindMs?: number | undefined
+}
+
 /** The migration of one path or glob at one node. */
 export interface MigrationReport {
   readonly pattern: string
@@ -87,6 +96,8 @@ export interface NodeReport extends Diagnosis {
   /** The scheme, host and port of the node's dashboard. */
   readonly url?: string | undefined
   readonly disk?: DiskReport | undefined
+  /** Omitted by release 0.9.0, and for a peer with limited permissions. */
+  readonly backup?: BackupReport | undefined
   readonly peers: readonly PeerReport[]
 }
 
@@ -109,6 +120,7 @@ export function readReport(text: string): NodeReport | undefined {
     othersLinkedMs,
     url,
     disk,
+    backup,
     peers,
     findings,
     onlyHere,
@@ -124,6 +136,7 @@ export function readReport(text: string): NodeReport | undefined {
     startedMs: numberIn(startedMs),
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(fieldsOf(disk)),
+    backup: backup === undefined ? undefined : backupIn(fieldsOf(backup)),
     peers: peers.map(fieldsOf).flatMap(peerIn),
     findings: listIn(findings, (finding) => findingIn(fieldsOf(finding))),
     onlyHere: readOnlyHere(onlyHere),
@@ -191,6 +204,10 @@ function diskIn(disk: Fields): DiskReport {
     }),
     ...(medium === 'postgres' && { medium }),
   }
+}
+
+function backupIn({ isScheduled, lastMs, behindMs }: Fields): BackupReport {
+  return { isScheduled: isScheduled === true, lastMs: numberIn(lastMs), behindMs: numberIn(behindMs) }
 }
 
 function migrationIn(migration: Fields): MigrationReport {

@@ -3,6 +3,7 @@ import type { FleetNode } from '../../features/status/overview.ts'
 import type { Verdict } from '../../features/status/verdict.ts'
 import { listed, spanOf } from '../../features/status/format.ts'
 import { Ask } from '../ask.tsx'
+import { viewBackup } from '../backup.ts'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
 import { hashOf } from '../route.ts'
 import { usePermissions } from '../permissions.ts'
@@ -43,11 +44,12 @@ export function Details({ node, verdict: { items, overview }, session }: Details
     ['Version', version ?? 'not known', 'phone'],
     ['App', node.app],
     ['Users as of', list && (list.asOfMs === undefined ? 'never' : dayAndTime(list.asOfMs))],
+    ['Backup', viewBackup(node).sentence],
     ['Disk used', used, 'phone'],
   ]
   return (
     <tr class="more">
-      <td colSpan={8}>
+      <td colSpan={9}>
         {mine.map(({ kind, says, advice }) => (
           <p key={`${kind} ${says}`}>{unbrokenUnits(advice)}</p>
         ))}

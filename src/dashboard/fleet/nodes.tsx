@@ -10,10 +10,12 @@ import {
   type Verdict,
 } from '../../features/status/verdict.ts'
 import { countOf, spanOf } from '../../features/status/format.ts'
+import { viewBackup } from '../backup.ts'
 import { clockOf, useFleet } from '../fleet-view.ts'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 import { Details } from './details.tsx'
+import { unbrokenUnits } from './items.tsx'
 import { Icon, markOf } from './marks.tsx'
 import { shortIds } from '../ids.ts'
 
@@ -91,6 +93,7 @@ const COLUMNS: readonly (readonly [title: string, by: Key, down: 1 | -1, isNumbe
   ['Behind by', ({ behindMs }) => behindMs, -1, true],
   ['Clock', ({ clockOffsetMs = 0 }) => Math.abs(Math.round(clockOffsetMs / 1000)), -1],
   ['Version', ({ version = '' }) => version, 1],
+  ['Backup', (node) => viewBackup(node).state, 1],
   ['Disk used', ({ disk }) => (disk?.state === 'full' ? 2 : (disk?.used ?? 0)), -1, true],
 ]
 
@@ -224,6 +227,7 @@ function Row({ node, item, isOpen, verdict, toggle }: RowProps) {
       <td class={version === self.version ? 'fine' : ''} data-head="version">
         {version ?? 'not known'}
       </td>
+      <Backup node={node} />
       <Disk node={node} />
     </tr>
   )
@@ -239,6 +243,17 @@ function roleOf({ id, isLeader, replacedBy, state, via }: FleetNode, self: Fleet
   if (state === 'away' && replacedBy !== undefined) return `replaced by ${shortIds(replacedBy)}`
   const roles = [id === self.id && 'this node', isLeader && 'leader'].filter(Boolean)
   return roles.join(', ')
+}
+
+function Backup({ node }: { node: FleetNode }) {
+  const { state, tone } = viewBackup(node)
+  const { isScheduled, lastMs } = (node.state === 'linked' && node.backup) || {}
+  const hasBackup = isScheduled === true || lastMs !== undefined
+  return (
+    <td class={`backup ${tone ?? (hasBackup ? '' : 'fine')}`} data-head="backup">
+      {unbrokenUnits(state)}
+    </td>
+  )
 }
 
 /** A table cell with a node's disk usage. */

@@ -1,28 +1,27 @@
 import type { ComponentChildren } from 'preact'
 import { counted, countOf, sizeWords, spanOf } from '../../core/fleet/format.ts'
 import { unseenWords } from '../../core/fleet/unseen-devices.ts'
+import type { FleetOverview } from '../../features/status/overview.ts'
 import { NEARLY_FULL, type Verdict } from '../../features/status/verdict.ts'
 import { AppVersions, sumOf, useDevices } from '../app-versions.tsx'
+import { viewBackup } from '../backup.ts'
 import { type Browsed, useListing } from '../data/listing.ts'
 import { Items } from '../fleet/items.tsx'
 import { Icon } from '../fleet/marks.tsx'
 import { OnDemand } from '../on-demand.tsx'
-import { Failure, Meter, Panel } from '../parts.tsx'
+import { Failure, Meter, Panel, Pill } from '../parts.tsx'
 import { useJournal } from '../past/journal.ts'
 import { tallyOf } from '../past/log-lines.ts'
 import { Past } from '../past/past.tsx'
 import { usePermissions } from '../permissions.ts'
 import { placeOf, type Route } from '../route.ts'
 import type { Status, ViewProps } from '../status.ts'
-import { ago, dayAndTime } from '../time.ts'
+import { ago } from '../time.ts'
 import { FirstSteps } from './first-steps.tsx'
 import { Recent, type RecentRow } from './recent.tsx'
 
 const MAX_VERSIONS = 4
 const MAX_CONFLICTS = 4
-
-/** The polls of the status between reloads without a write. A backup changes no entry. */
-const RELOAD_POLLS = 5
 
 /** The first steps stay up to this many entries, until a client has connected. */
 const FIRST_ENTRIES = 3
@@ -36,20 +35,16 @@ interface OverviewProps extends ViewProps {
 }
 
 /** The first screen of a node without peers. */
-export function Overview({ session, status, tick, place, verdict }: OverviewProps) {
+export function Overview({ session, status, place, verdict }: OverviewProps) {
   const permissions = usePermissions()
   const [readsAll, readsAny] = [permissions.may('read'), permissions.mayAny('read')]
-  const list = {
-    session,
-    place: placeOf(''),
-    change: `${status.seq} ${Math.floor(tick / RELOAD_POLLS)}`,
-  }
+  const list = { session, place: placeOf(''), change: status.seq }
   const entries = useListing<Browsed>(
     'browse',
     { ...list, change: readsAny && status.seq },
     ({ held }) => !readsAll || held > LIVE_COUNT_ENTRIES,
   )
-  const recent = useListing<{ writes: RecentRow[]; lastBackupMs?: number }>('overview', list)
+  const recent = useListing<{ writes: RecentRow[] }>('overview', list)
   const devices = useDevices(session, 'limit=1')
   const lastDay = useJournal(session, '')
   const conflicts = lastDay.value?.conflicts
@@ -60,7 +55,6 @@ export function Overview({ session, status, tick, place, verdict }: OverviewProp
     : 0
   const hasNoClient = devices.value?.total === 0 && otherConnections === 0
   const isNew = entries.value && entries.value.held <= (hasNoClient ? FIRST_ENTRIES : 0)
-  const backupMs = recent.value?.lastBackupMs
   // The links of the journal lead to the tab `fleet`.
   const showsPast = place.tab === 'fleet'
   return (
@@ -107,18 +101,7 @@ export function Overview({ session, status, tick, place, verdict }: OverviewProp
           {otherConnections > 0 && <div>and {counted(otherConnections, 'other connection')}</div>}
         </Tile>
         <Disk status={status} />
-        <Tile
-          title="Last backup"
-          value={recent.value && (backupMs ? ago(verdict.overview.nowMs - backupMs) : 'None known')}
-        >
-          {backupMs ? (
-            dayAndTime(backupMs)
-          ) : (
-            <>
-              see <code>skerry backup</code>
-            </>
-          )}
-        </Tile>
+        <Backup overview={verdict.overview} />
       </div>
       {readsAll && isNew && <FirstSteps needsToken={session.token !== undefined} />}
       <div class="activity">
@@ -164,6 +147,21 @@ function Tile({ title, value = '…', href, children }: TileProps) {
       <strong>{value}</strong>
       <small class="quiet">{children}</small>
     </section>
+  )
+}
+
+function Backup({ overview: { nodes, nowMs } }: { overview: FleetOverview }) {
+  const { sentence, tone } = viewBackup(nodes[0]!)
+  const { behindMs, lastMs } = nodes[0]!.backup ?? {}
+  const summarize = (): string => {
+    if (behindMs !== undefined) return behindMs === 0 ? 'Current' : 'Behind'
+    return lastMs === undefined ? 'None' : ago(nowMs - lastMs)
+  }
+  return (
+    <Tile title="Backup" value={summarize()}>
+      <div>{sentence}</div>
+      {tone && <Pill tone={tone}>has a problem</Pill>}
+    </Tile>
   )
 }
 

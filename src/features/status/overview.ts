@@ -1,5 +1,5 @@
 import type { Finding, OnlyHere } from '../../core/fleet/findings.ts'
-import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
+import type { BackupReport, DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
 /** The time after which an unreachable node without a disk is left out of the status. Its data is presumed lost. */
 const GONE_MS = 3_600_000
@@ -76,6 +76,7 @@ export interface FleetNode {
   readonly version: string | undefined
   readonly app?: string | undefined
   readonly disk: DiskReport | undefined
+  readonly backup?: BackupReport | undefined
   readonly startedMs: number | undefined
   readonly url?: string | undefined
   readonly isLeader: boolean
@@ -134,6 +135,7 @@ export function overviewOf(status: FleetStatus): FleetOverview {
       version: report?.version || undefined,
       app: report?.app,
       disk: report?.disk,
+      backup: report?.backup,
       startedMs: report?.startedMs,
       url: report?.url,
       lastError: errors.get(id),

@@ -2,6 +2,7 @@ import { type CancelTimer, NS_PER_MS, wallMs } from '../../core/env.ts'
 import { type Diagnosis, summarized } from '../../core/fleet/findings.ts'
 import {
   allLinkedSinceMs,
+  type BackupReport,
   MAX_REPORTED_FINDINGS,
   type NodeReport,
   type PeerReport,
@@ -304,7 +305,7 @@ export class Gossip {
     const report = this.#makeOwnReport(facts)
     const peers = report.peers.map((peer) => rounded(peer, report.madeMs))
     const findings = report.findings?.slice(0, MAX_REPORTED_FINDINGS)
-    const own = { ...report, peers, findings }
+    const own = { ...report, peers, findings, backup: report.backup && roundBackup(report.backup) }
     const region = this.#regionReport(own)
     const body = JSON.stringify([
       { ...own, madeMs: 0 },
@@ -335,7 +336,7 @@ function aboutItself(report: NodeReport, { restricted, peer, session }: Link): N
   const migrations = report.migrations?.filter(({ pattern }) =>
     session?.keys.some((shared) => intersect(shared, pattern)),
   )
-  const hidden = { peers: [], onlyHere: undefined, filesToFetch: undefined }
+  const hidden = { peers: [], onlyHere: undefined, filesToFetch: undefined, backup: undefined }
   return { ...report, ...hidden, othersLinkedMs, findings, migrations }
 }
 
@@ -357,4 +358,10 @@ function rounded(peer: PeerReport, nowMs: number): PeerReport {
     }),
     ...(isBehind && { missing, behindSinceMs: Math.round(behindSinceMs / 1000) * 1000, more }),
   }
+}
+
+/** A continuous backup is a moment behind after each write, which must not change the report. */
+function roundBackup(backup: BackupReport): BackupReport {
+  const { behindMs } = backup
+  return behindMs ? { ...backup, behindMs: behindMs - (behindMs % MIN_REPORTED_LAG_MS) } : backup
 }
