@@ -9,6 +9,7 @@ import './data/data.css'
 import './users/users.css'
 import './overview/overview.css'
 import './accounts/accounts.css'
+import './tasks/tasks.css'
 
 const page = location.pathname.endsWith('/_skerry/password') ? (
   <OnDemand>{({ PasswordPage }) => <PasswordPage />}</OnDemand>

@@ -17,7 +17,7 @@ export function Failure({ error }: { error: RequestError }) {
   )
 }
 
-type Tone = 'good' | 'bad' | 'warn' | 'neutral'
+export type Tone = 'good' | 'bad' | 'warn' | 'neutral'
 
 export function Pill({ tone = 'neutral', children }: { tone?: Tone; children: ComponentChildren }) {
   return <span class={`pill ${tone}`}>{children}</span>

@@ -107,6 +107,7 @@ export interface Status extends FleetStatus {
   readonly space?: { readonly usedBytes: number; readonly freeBytes: number }
   readonly accounts?: { readonly users: number }
   readonly webhookCount?: number
+  readonly failedTasks?: number
   readonly sockets: number
   readonly watched: number
   readonly accessErrors: readonly string[]

@@ -6,7 +6,8 @@ interface FeatureView {
   /** The name of the view's tab. If the dashboard has that tab already, the view is appended to it. */
   readonly tab: string
   /** Its export in `rare-views.ts`. */
-  readonly name: 'Migrations' | 'Rollouts' | 'Pivot' | 'Accounts' | 'Webhooks' | 'Work' | 'Events'
+  readonly name:
+    'Migrations' | 'Rollouts' | 'Pivot' | 'Accounts' | 'Webhooks' | 'Tasks' | 'Work' | 'Events'
   /** The field that the status has if the feature is enabled. */
   readonly field?: keyof Status
   readonly needs?: readonly Verb[]
@@ -24,6 +25,7 @@ export const views: readonly FeatureView[] = [
     needs: ['admin', 'read', 'write', 'delete'],
   },
   { tab: 'webhooks', name: 'Webhooks', field: 'webhookCount', needs: ['admin'] },
+  { tab: 'tasks', name: 'Tasks', field: 'failedTasks', needs: ['admin'] },
   { tab: 'work', name: 'Work', field: 'cluster' },
   { tab: 'events', name: 'Events', field: 'events' },
 ]

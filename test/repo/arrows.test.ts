@@ -57,6 +57,7 @@ const arrows: Record<string, readonly string[]> = {
     'dashboard',
     'rollouts',
     'webhooks',
+    'tasks',
     'users',
     'accounts',
   ],

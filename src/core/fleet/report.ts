@@ -207,7 +207,11 @@ function diskIn(disk: Fields): DiskReport {
 }
 
 function backupIn({ isScheduled, lastMs, behindMs }: Fields): BackupReport {
-  return { isScheduled: isScheduled === true, lastMs: numberIn(lastMs), behindMs: numberIn(behindMs) }
+  return {
+    isScheduled: isScheduled === true,
+    lastMs: numberIn(lastMs),
+    behindMs: numberIn(behindMs),
+  }
 }
 
 function migrationIn(migration: Fields): MigrationReport {

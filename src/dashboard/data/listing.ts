@@ -68,19 +68,30 @@ export function sortOf({ sort, filter }: Route): string {
  */
 export function useListing<T>(
   api: string,
-  { session, place, change }: ListProps,
+  props: ListProps,
   mayLag?: (last: T) => boolean,
 ): Listing<T> {
-  const { filter, group, node, page } = place
-  const sort = api === 'browse' ? sortOf(place) : place.sort
-  const search = new URLSearchParams({ api, filter, group, sort, node }).toString()
+  const { filter, group, node } = props.place
+  const sort = api === 'browse' ? sortOf(props.place) : props.place.sort
+  return useListingAt(`?${new URLSearchParams({ api, filter, group, sort, node })}`, props, mayLag)
+}
+
+/**
+ * Does the same as {@link useListing} for any route.
+ * @param search the route with its query, apart from `page` and `limit`
+ */
+export function useListingAt<T>(
+  search: string,
+  { session, place: { page }, change }: ListProps,
+  mayLag?: (last: T) => boolean,
+): Listing<T> {
   const latest = useRef(change)
   latest.current = change
   const [asked, setAsked] = useState({ change })
   const inTurn = useLatestOnly()
   const read = async () => {
     const startMs = performance.now()
-    const answer = await session.json<T>(`?${search}&page=${page}&limit=${PAGE_ROWS}`)
+    const answer = await session.json<T>(`${search}&page=${page}&limit=${PAGE_ROWS}`)
     return { answer, search, asked, tookMs: performance.now() - startMs }
   }
   const { value, ...loaded } = useLoaded(() => inTurn(read), [session, search, page, asked])

@@ -8,6 +8,8 @@ import { Log } from '../past/log.tsx'
 import { Past } from '../past/past.tsx'
 import type { Route } from '../route.ts'
 import type { Session } from '../session.ts'
+import type { Status } from '../status.ts'
+import { FailedTasks } from '../tasks/failed.tsx'
 import { Items } from './items.tsx'
 import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
@@ -22,10 +24,11 @@ const LATELY_LINES = 6
 export interface FleetProps {
   readonly place: Route
   readonly session: Session
+  readonly status: Status
   readonly verdict: Verdict
 }
 
-export function Fleet({ session, place, verdict }: FleetProps) {
+export function Fleet({ session, status, place, verdict }: FleetProps) {
   const { items, overview } = verdict
   const lastDay = useJournal(session, '')
   const isListedAbove = items.length <= MAX_ITEMS_BESIDE
@@ -57,6 +60,7 @@ export function Fleet({ session, place, verdict }: FleetProps) {
             </h2>
             <p class="quiet">{tallyOf(verdict.overview.nodes, 'in sync')}</p>
           </div>
+          <FailedTasks status={status} />
           <Items items={items} session={session} show={show} />
           {isListedAbove && lastDay.value && <Lately journal={lastDay.value} />}
         </section>

@@ -16,6 +16,7 @@ import { Past } from '../past/past.tsx'
 import { usePermissions } from '../permissions.ts'
 import { placeOf, type Route } from '../route.ts'
 import type { Status, ViewProps } from '../status.ts'
+import { FailedTasks } from '../tasks/failed.tsx'
 import { ago } from '../time.ts'
 import { FirstSteps } from './first-steps.tsx'
 import { Recent, type RecentRow } from './recent.tsx'
@@ -75,6 +76,7 @@ export function Overview({ session, status, place, verdict }: OverviewProps) {
             <a href="#devices">these devices</a>.
           </p>
         )}
+        <FailedTasks status={status} />
         <Items items={verdict.items} session={session} />
       </section>
       {showsPast && <Past {...{ session, place, lastDay }} isListedAbove={false} />}

@@ -4,12 +4,15 @@ import { intersect, isGlob, matches } from '../../core/path.ts'
 import type { StateParts } from '../../state/parts.ts'
 import type { Commit } from '../../store/entry-store.ts'
 import type { DeclaredTask } from './definition.ts'
+import { TaskFailures } from './failures.ts'
+import { listTasks, type TaskSearch } from './listing.ts'
 import { type TaskLog, TaskRunner } from './runner.ts'
 import {
   type Circumstances,
   diagnoseMissing,
   diagnoseTasks,
   explainWait,
+  type TaskPage,
   type TaskSurvey,
 } from './status.ts'
 import { surveyTasks, visitTasks } from './survey.ts'
@@ -24,6 +27,8 @@ const SURVEY_PAUSE_FACTOR = 100
 /** Runs the scheduled tasks of a node while its server leads, and keeps track of their state. */
 export class Scheduler {
   findings: readonly Finding[] = []
+  /** The number of tasks whose last try has failed, as of the last survey. */
+  failedCount = 0
   readonly #parts: StateParts
   readonly #log: TaskLog
   readonly #runners: readonly TaskRunner[]
@@ -106,6 +111,11 @@ export class Scheduler {
     if (SURVEY_PAUSE_FACTOR * this.#surveyMs <= SURVEY_MS) await this.survey()
   }
 
+  async list(search: TaskSearch): Promise<TaskPage> {
+    const page = await listTasks(this.#parts, this.#runners, search)
+    return { tasks: await this.survey(), ...page }
+  }
+
   /** Lists the tasks that a retry makes due. A glob names only those that have failed, and a path any that waits. */
   async listRetriable(pattern: string): Promise<string[] | undefined> {
     const runners = this.#runners.filter(({ declared }) => intersect(declared.pattern, pattern))
@@ -160,6 +170,10 @@ export class Scheduler {
       findings.push(...diagnoseMissing(declared, missingMs, circumstances))
     }
     this.findings = findings
+    this.failedCount = surveys.reduce(
+      (sum, one) => sum + one.retrying + one.givenUp + one.inDoubt,
+      0,
+    )
     return surveys
   }
 
@@ -176,13 +190,15 @@ export class Scheduler {
 
   async #surveyRegularly(): Promise<void> {
     const { env } = this.#parts
+    const startMs = env.monotonicMs()
     try {
       await this.survey()
+      await new TaskFailures(this.#parts).prune()
     } catch (error) {
       // The store may close during a survey.
       if (this.#isStarted) this.#log("scheduled tasks can't be counted", error, '**')
     }
-    const pauseMs = Math.max(SURVEY_MS, SURVEY_PAUSE_FACTOR * this.#surveyMs)
+    const pauseMs = Math.max(SURVEY_MS, SURVEY_PAUSE_FACTOR * (env.monotonicMs() - startMs))
     if (this.#isStarted)
       this.#cancelSurvey = env.setTimer(pauseMs, () => void this.#surveyRegularly())
   }

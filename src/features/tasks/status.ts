@@ -16,8 +16,19 @@ const UNBOOKED_MS = 86_400_000
  * - `held`: has `dueAt: null` by a write
  * - `invalid`: has no valid `dueAt`, as after an import
  */
-export type TaskState =
-  'waiting' | 'due' | 'running' | 'retrying' | 'givenUp' | 'inDoubt' | 'held' | 'invalid'
+export type TaskState = (typeof TASK_STATES)[number]
+
+/** In the order of a list, which begins with the tasks that need an operator. */
+export const TASK_STATES = [
+  'givenUp',
+  'inDoubt',
+  'invalid',
+  'retrying',
+  'running',
+  'due',
+  'held',
+  'waiting',
+] as const
 
 export interface TroubledTask {
   readonly path: string
@@ -27,9 +38,26 @@ export interface TroubledTask {
   readonly nextAt: number | undefined
   /** The time for which it was set. */
   readonly setFor: number | undefined
-  /** The cause of its last failure, if that was in this process. */
+  /** The cause of its last failure, if that was on this node. */
   readonly error: string | undefined
 }
+
+/** A row of `GET /_skerry/tasks/list`. */
+export interface ListedTask extends TroubledTask {
+  /** The version of its entry, for a delete that must not hit another task at its path. */
+  readonly version: string
+  /** The time of `error`. */
+  readonly failedAt: number | undefined
+}
+
+export interface TaskPage {
+  readonly tasks: readonly TaskSurvey[]
+  readonly rows: readonly ListedTask[]
+  /** The number of tasks that were found. Only the first {@link MAX_LISTED_TASKS} are on a page. */
+  readonly total: number
+}
+
+export const MAX_LISTED_TASKS = 1000
 
 /** A task whose effect has happened, but whose writes never will. */
 export interface UnbookedTask {

@@ -8,6 +8,7 @@ import { queryOf } from '../../state/reads/range.ts'
 import { isDueTime, readTask } from '../../state/rules/task-entry.ts'
 import { DEFAULT_ATTEMPTS, INDEXED_FIELDS } from './definition.ts'
 import { findDueTime } from './entries.ts'
+import { TaskFailures } from './failures.ts'
 import type { TaskRunner } from './runner.ts'
 import {
   type Circumstances,
@@ -89,10 +90,11 @@ export async function surveyTasks(
     (row) => tally.add(row),
     () => (tally = new Tally()),
   )
+  const failures = new TaskFailures(parts)
   const troubled: TroubledTask[] = []
   for (const { path, state, dueAt, tries } of tally.troubled) {
     const { record } = readTask((await store.read(path))?.data)
-    const error = runner.causes.get(record.key ?? '')
+    const error = failures.read(path, record.key)?.error
     troubled.push({ path, state, tries, nextAt: dueAt, setFor: record.dueAt, error })
   }
   const first = tally.firstDue && (await store.read(tally.firstDue.path))

@@ -90,6 +90,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/consumers/dead-letters': [OPERATORS],
   'POST /_skerry/consumers': [OPERATORS],
   'GET /_skerry/tasks': [OPERATORS],
+  'GET /_skerry/tasks/list': [OPERATORS],
   'POST /_skerry/tasks': [OPERATORS],
   'GET /_skerry/webhooks': [OPERATORS],
   'POST /_skerry/webhooks': [OPERATORS],
