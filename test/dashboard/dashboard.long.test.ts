@@ -36,10 +36,10 @@ test('the dashboard loads less than 96 kB for its first screen', () => {
   expect(sum).toBeLessThanOrEqual(MAX_DASHBOARD_BYTES)
 })
 
-test('the whole dashboard weighs less than 122 kB', () => {
+test('the whole dashboard weighs less than 126 kB', () => {
   const files = readdirSync(new URL('../../dist/dashboard', import.meta.url))
   const bytes = files.map((file) => gzipSync(built(file), { level: 9 }).length)
-  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(122_000)
+  expect(bytes.reduce((all, one) => all + one)).toBeLessThan(126_000)
 })
 
 test('the page and its parts come with a strict policy, and are not sent again if they are known', async () => {

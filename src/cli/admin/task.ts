@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { countOf, formatTime } from '../../core/fleet/format.ts'
 import { isGlob } from '../../core/path.ts'
-import { nameTasks, type TaskSurvey, type TroubledTask } from '../../features/tasks/status.ts'
+import { nameTasks, type TaskSurvey, type TroubledTask } from '../../features/tasks/operator-api.ts'
 import { print } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'

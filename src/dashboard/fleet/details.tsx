@@ -1,9 +1,10 @@
+import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { FleetNode } from '../../features/status/overview.ts'
 import type { Verdict } from '../../features/status/verdict.ts'
 import { listed, spanOf } from '../../features/status/format.ts'
 import { Ask } from '../ask.tsx'
-import { viewBackup } from '../backup.ts'
+import { viewBackup } from '../backup.tsx'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
 import { hashOf } from '../route.ts'
 import { usePermissions } from '../permissions.ts'
@@ -29,7 +30,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
   const mine = items.filter((item) => item.node === id)
   const { people } = useFleet()
   const list = isSelf ? people?.list : people?.followers.find((one) => one.node === id)
-  const facts: readonly (readonly [string, string | undefined, string?])[] = [
+  const facts: readonly (readonly [string, ComponentChildren, string?])[] = [
     ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
     ['Id', shortIds(id) === id ? undefined : id],
     ['Linked with', via && shortIds(via)],

@@ -10,7 +10,7 @@ import {
   type Verdict,
 } from '../../features/status/verdict.ts'
 import { countOf, spanOf } from '../../features/status/format.ts'
-import { viewBackup } from '../backup.ts'
+import { viewBackup } from '../backup.tsx'
 import { clockOf, useFleet } from '../fleet-view.ts'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'

@@ -4,7 +4,7 @@ import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 import type { FleetOverview } from '../../features/status/overview.ts'
 import { NEARLY_FULL, type Verdict } from '../../features/status/verdict.ts'
 import { AppVersions, sumOf, useDevices } from '../app-versions.tsx'
-import { viewBackup } from '../backup.ts'
+import { viewBackup } from '../backup.tsx'
 import { type Browsed, useListing } from '../data/listing.ts'
 import { Items } from '../fleet/items.tsx'
 import { Icon } from '../fleet/marks.tsx'
@@ -23,6 +23,9 @@ import { Recent, type RecentRow } from './recent.tsx'
 
 const MAX_VERSIONS = 4
 const MAX_CONFLICTS = 4
+
+/** The continuous backup of a busy node is always a few seconds behind. */
+const USUAL_BACKUP_LAG_MS = 10_000
 
 /** The first steps stay up to this many entries, until a client has connected. */
 const FIRST_ENTRIES = 3
@@ -156,7 +159,7 @@ function Backup({ overview: { nodes, nowMs } }: { overview: FleetOverview }) {
   const { sentence, tone } = viewBackup(nodes[0]!)
   const { behindMs, lastMs } = nodes[0]!.backup ?? {}
   const summarize = (): string => {
-    if (behindMs !== undefined) return behindMs === 0 ? 'Current' : 'Behind'
+    if (behindMs !== undefined) return behindMs < USUAL_BACKUP_LAG_MS ? 'Current' : 'Behind'
     return lastMs === undefined ? 'None' : ago(nowMs - lastMs)
   }
   return (

@@ -1,5 +1,5 @@
 import { counted } from '../../core/fleet/format.ts'
-import type { ListedTask } from '../../features/tasks/status.ts'
+import type { ListedTask } from '../../features/tasks/operator-api.ts'
 import { Ask } from '../ask.tsx'
 import { PathText } from '../data/controls.tsx'
 import { visible, visiblePath } from '../json.ts'
@@ -63,7 +63,7 @@ function Actions({ task: { path, state, tries }, isRecurring, retry, remove }: T
     : 'No further try begins.'
   return (
     <div class="actions">
-      {permissions.may('write', path) && state !== 'running' && state !== 'due' && (
+      {state !== 'running' && state !== 'due' && (
         <Ask
           title={`${verb}…`}
           question={`${verb} ${name} now? ${state === 'inDoubt' ? IN_DOUBT : ''}`}

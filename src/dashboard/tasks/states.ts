@@ -1,4 +1,4 @@
-import type { TaskState } from '../../features/tasks/status.ts'
+import type { TaskState } from '../../features/tasks/operator-api.ts'
 import type { Tone } from '../parts.tsx'
 
 export const STATES: Readonly<Record<TaskState, { title: string; tone: Tone }>> = {

@@ -8,7 +8,7 @@ import {
   TASK_STATES,
   type TaskPage,
   type TaskSurvey,
-} from '../../features/tasks/status.ts'
+} from '../../features/tasks/operator-api.ts'
 import { Ask } from '../ask.tsx'
 import { Pager, PathText, Search } from '../data/controls.tsx'
 import { useListingAt } from '../data/listing.ts'
@@ -103,7 +103,6 @@ function describeRetry({ retried, whyWaiting }: Retried): string {
 /** Sums up the tasks of one glob or cron. */
 function Kind({ survey, retry }: { survey: TaskSurvey; retry: (glob: string) => Promise<void> }) {
   const { pattern, whyWaiting, unbooked } = survey
-  const mayRetry = usePermissions().may('write', pattern)
   const counts = TASK_STATES.filter((state) => survey[state] > 0).map(
     (state) => `${countOf(survey[state])} ${STATES[state].title}`,
   )
@@ -114,7 +113,7 @@ function Kind({ survey, retry }: { survey: TaskSurvey; retry: (glob: string) => 
         {counts.join(', ') || 'none'}
         {whyWaiting && `; ${whyWaiting}`}
       </span>
-      {mayRetry && isGlob(pattern) && survey.retrying + survey.givenUp > 0 && (
+      {isGlob(pattern) && survey.retrying + survey.givenUp > 0 && (
         <Ask
           title="Retry all failed…"
           question="Try each failing and given-up task once more now?"

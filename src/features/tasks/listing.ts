@@ -4,7 +4,7 @@ import { readTask } from '../../state/rules/task-entry.ts'
 import { findDueTime } from './entries.ts'
 import { TaskFailures } from './failures.ts'
 import type { TaskRunner } from './runner.ts'
-import { type ListedTask, MAX_LISTED_TASKS, TASK_STATES, type TaskPage } from './status.ts'
+import { type ListedTask, MAX_LISTED_TASKS, TASK_STATES, type TaskPage } from './operator-api.ts'
 import { type TaskRow, visitTasks } from './survey.ts'
 
 export interface TaskSearch {

@@ -6,15 +6,9 @@ import type { Commit } from '../../store/entry-store.ts'
 import type { DeclaredTask } from './definition.ts'
 import { TaskFailures } from './failures.ts'
 import { listTasks, type TaskSearch } from './listing.ts'
+import type { TaskPage, TaskSurvey } from './operator-api.ts'
 import { type TaskLog, TaskRunner } from './runner.ts'
-import {
-  type Circumstances,
-  diagnoseMissing,
-  diagnoseTasks,
-  explainWait,
-  type TaskPage,
-  type TaskSurvey,
-} from './status.ts'
+import { type Circumstances, diagnoseMissing, diagnoseTasks, explainWait } from './status.ts'
 import { surveyTasks, visitTasks } from './survey.ts'
 
 /** The time for which a shutdown waits for running tries, before it aborts them. */

@@ -9,14 +9,9 @@ import { isDueTime, readTask } from '../../state/rules/task-entry.ts'
 import { DEFAULT_ATTEMPTS, INDEXED_FIELDS } from './definition.ts'
 import { findDueTime } from './entries.ts'
 import { TaskFailures } from './failures.ts'
+import type { TaskState, TaskSurvey, TroubledTask } from './operator-api.ts'
 import type { TaskRunner } from './runner.ts'
-import {
-  type Circumstances,
-  explainWait,
-  type TaskState,
-  type TaskSurvey,
-  type TroubledTask,
-} from './status.ts'
+import { type Circumstances, explainWait } from './status.ts'
 
 const MAX_EXAMPLES = 10
 

@@ -60,11 +60,23 @@ test("a user changes no task by its history, by the pivot protocol or by the ope
     ['DELETE', `_pivot/pivot/mails/*/${later}`, null, FORBIDDEN.code],
     ['POST', '_skerry/tasks', '{"retry":"mails/1"}', 'SKERRY_FORBIDDEN'],
     ['GET', '_skerry/tasks', null, 'SKERRY_FORBIDDEN'],
+    ['GET', '_skerry/tasks/list', null, 'SKERRY_FORBIDDEN'],
   ] as const) {
     const response = await fetch(`${node.url}/${route}`, { method, headers, body })
     expect(await response.json(), route).toMatchObject({ code })
   }
   expect(await node.state.list('mails/*')).toMatchObject([{ version: stored.version }])
+})
+
+test('the list has only the tasks that an operator may read', async () => {
+  const tokenFile = await tokenFileOf({
+    ada: [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['mails/1'] }],
+  })
+  const node = await runningNode({ tokenFile, tasks: { 'mails/*': { effect } } })
+  for (const path of ['mails/1', 'mails/2']) await node.state.set(path, HELD)
+  const headers = { authorization: `Bearer ${tokenOf('ada')}` }
+  const listed = await fetch(`${node.url}/_skerry/tasks/list`, { headers })
+  expect(await listed.json()).toMatchObject({ total: 1, rows: [{ path: 'mails/1' }] })
 })
 
 test('a visitor of a static node sets no task, and a task uses closed paths', async () => {

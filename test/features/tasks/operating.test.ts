@@ -1,6 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { TaskPage } from '../../../src/features/tasks/operator-api.ts'
+import { RECORD } from '../../../src/store/records.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { controlledEffect, DAY, MINUTE, openNode, provider } from './scene.ts'
 
@@ -68,7 +70,9 @@ test('a task stays given up, and another held, after the app has raised its atte
   await before.server.close()
 
   const node = await openNode({ ...onDisk, tasks: allowing(20) }, before.clock)
-  expect(await node.status()).toContain("has given up 1 scheduled task, such as 'mails/failing'")
+  expect(await node.status()).toContain(
+    "has given up 1 scheduled task, such as 'mails/failing'. Its error: the provider is down",
+  )
   mail.isDown = false
   await node.ask('task', 'retry', 'mails/*')
   await node.step(0)
@@ -128,4 +132,52 @@ test('a revert by glob brings back no task that has run', async () => {
   await node.step(0)
   expect(await node.state.keys()).toEqual([])
   expect(tries).toHaveLength(1)
+})
+
+test('the error of a task stays out of its entry, and goes with the task', async () => {
+  const mail = provider()
+  mail.isDown = true
+  const node = await openNode({ tasks: { 'mails/*': { effect: mail.effect, attempts: 1 } } })
+  const ids = ['deleted', 'done', 'failed', 'replaced']
+  for (const id of ids) await node.state.set(`mails/${id}`, { dueAt: 0 })
+  await node.step(0)
+  expect(JSON.stringify(await node.state.list('mails/*'))).not.toContain('provider')
+  mail.isDown = false
+  await node.state.delete('mails/deleted')
+  await node.state.patch('mails/done', { dueAt: 0 })
+  await node.state.set('mails/replaced', { dueAt: null })
+  await node.step(0)
+  const countErrors = async () => {
+    node.clock.advance(30_000)
+    return (await node.server.store.notes(RECORD.taskError)).length
+  }
+  await expect.poll(countErrors).toBe(1)
+  const page = (await (await fetch(`${node.server.url}/_skerry/tasks/list`)).json()) as TaskPage
+  expect(page.rows.map(({ path, error }) => [path, error])).toEqual([
+    ['mails/failed', 'the provider is down'],
+    ['mails/replaced', undefined],
+  ])
+})
+
+test('the list has the first 1,000 tasks in the order of their times, and a search finds the others', async () => {
+  const node = await openNode({ tasks: { 'mails/*': { effect: () => undefined } } })
+  for (const first of [0, 700, 1400])
+    await node.state.batch(
+      Array.from({ length: 700 }, (_, at) => ({
+        op: 'set' as const,
+        path: `mails/${first + at}`,
+        data: { dueAt: node.now() + DAY - first - at },
+      })),
+    )
+  const ask = (query: string) => fetch(`${node.server.url}/_skerry/tasks/list?${query}`)
+  const list = async (query: string) => {
+    const { total, rows } = (await (await ask(query)).json()) as TaskPage
+    return [total, ...rows.map(({ path }) => path)]
+  }
+  expect(await list('limit=2')).toEqual([2100, 'mails/2099', 'mails/2098'])
+  expect(await list('limit=2&page=500')).toEqual([2100, 'mails/1101', 'mails/1100'])
+  expect(await list('limit=2&page=501')).toEqual([2100])
+  expect(await list('filter=mails/0')).toEqual([1, 'mails/0'])
+  expect(await list('state=held')).toEqual([0])
+  expect((await ask('state=lost')).status).toBe(400)
 })

@@ -13,7 +13,7 @@ import type { State } from '../../../state/state.ts'
 import type { WriteRequest } from '../../../state/writes/writing.ts'
 import type { TaskSearch } from '../listing.ts'
 import type { Scheduler } from '../scheduler.ts'
-import { TASK_STATES } from '../status.ts'
+import { TASK_STATES } from '../operator-api.ts'
 
 /** The number of retries that share a commit. */
 const RETRIES_AT_ONCE = 500
