@@ -287,3 +287,16 @@ test('a change of roles reaches the buttons, the tabs and the open entry without
   expect(await page.getByLabel('total', { exact: true }).inputValue()).toBe('77')
   expect(await dashboard.button('Save').isDisabled()).toBe(true)
 })
+
+test('after a lost answer, the edit of a user is not blamed on somebody else', async (context) => {
+  const { manager, page } = await usersPage(context)
+  await page.getByRole('button', { name: /sam/ }).click()
+  await page.getByLabel('Name', { exact: true }).fill('samuel')
+  await page.route('**/_skerry/people/*', (route) => route.fetch().then(() => route.abort()), {
+    times: 1,
+  })
+  await manager.button('Save').click()
+  await manager.shows('Not known to be done')
+  await manager.button('Save').click()
+  await manager.shows('Your earlier try may have been stored after all')
+})

@@ -48,15 +48,32 @@ export function changesOf(before: string | undefined, after: string | undefined)
     old === undefined || fresh === undefined
       ? [{ name: '', theirs: old, mine: fresh }]
       : compare(old, old, fresh).differences
-  return differences.map(({ name, theirs = '', mine = '' }) => {
-    let equal = 0
-    while (equal < mine.length && theirs[equal] === mine[equal]) equal++
-    const isLong = Math.max(theirs.length, mine.length) > VALUE_CHARACTERS
-    const start = isLong ? Math.max(0, equal - CONTEXT_CHARACTERS) : 0
-    const shown = (text: string) =>
-      (start > 0 ? '…' : '') + cut(text.slice(start), VALUE_CHARACTERS)
-    return { name: visible(name), before: shown(theirs), after: shown(mine) }
-  })
+  return differences.map(({ name, theirs = '', mine = '' }) => ({
+    name: visible(name),
+    before: excerptDifferences(theirs, [mine]),
+    after: excerptDifferences(mine, [theirs]),
+  }))
+}
+
+/** Cuts a long text to the places where it first differs from each of the others. */
+export function excerptDifferences(text: string, others: readonly string[]): string {
+  if ([text, ...others].every(({ length }) => length <= VALUE_CHARACTERS)) return visible(text)
+  const places = others.filter((other) => other !== text).map((other) => countEqual(text, other))
+  const starts: number[] = []
+  for (const place of places.sort((a, b) => a - b)) {
+    const shownUpTo = (starts.at(-1) ?? -Infinity) + VALUE_CHARACTERS - CONTEXT_CHARACTERS
+    if (place > shownUpTo) starts.push(Math.max(0, place - CONTEXT_CHARACTERS))
+  }
+  const excerpt = (start: number) =>
+    (start > 0 ? '…' : '') + cut(text.slice(start), VALUE_CHARACTERS)
+  return starts.map(excerpt).join('').replace('……', ' … ') || excerpt(0)
+}
+
+/** Counts the characters with which two different texts both begin. */
+function countEqual(text: string, other: string): number {
+  let equal = 0
+  while (text[equal] === other[equal]) equal++
+  return equal
 }
 
 /** Shows each field that differs between two JSON texts, such as `price 8.12 → 5.25`. */

@@ -7,7 +7,7 @@ import { Leaving } from './editor.tsx'
 import { faultOf } from '../../core/json-syntax.ts'
 import { useFields } from './fields.ts'
 import { useValidity } from './inputs.tsx'
-import { create } from './saving.ts'
+import { create, createId } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
 import { UnfinishedInputs } from './unfinished.ts'
 
@@ -116,13 +116,6 @@ function StoredEarlier() {
       again to store another.
     </p>
   )
-}
-
-/** Creates an id in the form of a node's indexes: the time in nanoseconds, then eight random digits. */
-function createId(): string {
-  const time = BigInt(Date.now()) * 1_000_000n
-  const [random] = crypto.getRandomValues(new Uint32Array(1))
-  return time.toString(16).padStart(16, '0') + random!.toString(16).padStart(8, '0')
 }
 
 interface PathFieldProps {

@@ -14,6 +14,19 @@ export interface Draft {
   readonly typed?: readonly (readonly string[])[]
 }
 
+/** A save whose answer has not arrived, so that it may be stored or not. */
+export interface SentEdit {
+  readonly key: string
+  /** The draft's text when it was sent. */
+  readonly text: string
+  /** The latest version of the entry that is known to lack it. */
+  readonly over: VersionedEntry | null
+}
+
+export interface EditDraft extends Draft {
+  readonly sent?: SentEdit | undefined
+}
+
 /** The draft of an entry that is yet to be created. */
 export interface NewDraft extends Draft {
   readonly path: string
@@ -95,13 +108,20 @@ export function useDraft<T extends Draft>(
   const hasChanges = (one: T): boolean => one.unfinished.length > 0 || isEdited(one)
   // One key press may make several changes.
   const latest = useRef(draft)
+  const isDropped = useRef(false)
   const change = (changes: Partial<T>): void => {
+    // A request may end after the user has discarded the draft.
+    if (isDropped.current) return
     const next = { ...latest.current, ...changes }
     latest.current = next
     setDraft(next)
     drafts.keep(path, hasChanges(next) ? next : undefined)
   }
-  return { draft, isChanged: hasChanges(draft), change, drop: () => drafts.keep(path, undefined) }
+  const drop = (): void => {
+    isDropped.current = true
+    drafts.keep(path, undefined)
+  }
+  return { draft, latest, isChanged: hasChanges(draft), change, drop }
 }
 
 addEventListener('beforeunload', (event) => {

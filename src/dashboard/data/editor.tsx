@@ -1,49 +1,47 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
-import { compact, indented } from '../json.ts'
+import { compact } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
 import { usePermissions } from '../permissions.ts'
-import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { showFault } from './area.tsx'
-import { type Draft, useDraft } from './drafts.ts'
+import { type EditingProps, useEditing } from './editing.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 import type { VersionedEntry } from './watched.ts'
-import { type EntryFields, listUncontestedCounters } from './fields.ts'
-import { compare, includesNames, withCurrentCounts } from './merge.ts'
+import { listChangedCounters, splitCounters } from './fields.ts'
+import { compare, fieldAt, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
-import { saveEdit } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
-import { UnfinishedInputs } from './unfinished.ts'
 import type { Version } from './versions.ts'
 
-export interface EditorProps {
-  readonly session: Session
-  readonly path: string
-  /** The stored entry, which may change during the edit. */
-  readonly entry: VersionedEntry | null
+export interface EditorProps extends EditingProps {
   /** The history record of the stored entry, used to show its author. */
   readonly current: Version | undefined
-  readonly members: EntryFields
-  readonly reload: () => void
-  readonly done: () => void
 }
 
 /** Edits an entry. After a concurrent change it shows both versions. */
 export function Editor(props: EditorProps) {
-  const { session, path, entry, current, members } = props
-  const { text, base, isChanged, type, typed, unfinished, stocktakes, error, busy, save, discard } =
-    useEditing(props)
+  const { session, path } = props
+  const editing = useEditing(props)
+  const { text, base, isChanged, type, typed, unfinished, stocktakes, error, busy, discard } =
+    editing
+  const { entry, members } = editing.known
+  const current = entry === props.entry ? props.current : undefined
   const mayWrite = usePermissions().may('write', path)
   const fault = useMemo(() => faultOf(text), [text])
   const [leaving, setLeaving] = useState(false)
   const area = useRef<HTMLTextAreaElement>(null)
   const form = useRef<HTMLFormElement>(null)
   const data = useMemo(() => entry && compact(entry.data), [entry])
-  const { before, mine, isOvertaken, theirs } = useMemo(
+  const { before, mine, resets, isOvertaken, theirs } = useMemo(
     () => standingOf({ base, entry, members }, fault === undefined ? text : undefined, stocktakes),
     [base, entry, members, text, stocktakes.length],
   )
   const keep = (json: string, seen = entry): void => {
-    if (mayWrite && form.current!.reportValidity()) void save(json, seen)
+    if (!mayWrite || !form.current!.reportValidity()) return
+    // Where the user has chosen the other value, a second reset would drop the additions since.
+    const kept = stocktakes.filter(
+      (names) => fieldAt(compact(json), names) === fieldAt(compact(text), names),
+    )
+    void editing.save({ text: json, stocktakes: kept, seen })
   }
   const submit = (): void => {
     if (fault !== undefined) showFault(area, fault)
@@ -76,11 +74,16 @@ export function Editor(props: EditorProps) {
         takesFocus
       />
       {error && <Failure error={error} />}
+      {editing.isSavedEarlier && (
+        <p class="notice" role="status">
+          Your earlier try was stored after all. What you changed since is not saved yet.
+        </p>
+      )}
       {!mayWrite && <p class="notice">You may no longer change this entry.</p>}
       {isOvertaken && (
         <Overtaken
           key={theirs ?? entry?.version}
-          {...{ before, mine, entry, current, busy, keep }}
+          {...{ before, mine, resets, entry, current, busy, keep }}
           take={discard}
         />
       )}
@@ -117,19 +120,24 @@ function standingOf(
   stocktakes: readonly (readonly string[])[],
 ) {
   if (!base || !entry || base.version === entry.version) {
-    return { before: base?.data, mine: text, isOvertaken: base?.version !== entry?.version }
+    const isOvertaken = base?.version !== entry?.version
+    return { before: base?.data, mine: text, resets: [], isOvertaken }
   }
+  // A counter that is edited as JSON is reset too.
+  const changed = listChangedCounters(members, compact(base.data), compact(text ?? base.data))
+  const { contested, uncontested } = splitCounters(base, members, [...stocktakes, ...changed])
   const { before, mine } = withCurrentCounts(
     { before: base.data, theirs: entry.data, mine: text ?? base.data },
-    listUncontestedCounters(base, members, stocktakes),
+    uncontested,
     stocktakes,
   )
-  const { differences } = compare(before, entry.data, before)
+  const { differences } = compare(before, entry.data, before, { resets: contested })
   // An addition to a counter does not change this text, so the user's choices so far are kept.
   const theirs = JSON.stringify(differences.map((each) => [each.name, each.theirs]))
   return {
     before,
     mine: text === undefined ? undefined : mine,
+    resets: contested,
     isOvertaken: differences.length > 0,
     theirs,
   }
@@ -152,54 +160,4 @@ export function Leaving({ discard, stay }: LeavingProps) {
       </button>
     </div>
   )
-}
-
-function useEditing({ session, path, entry, members, reload, done }: EditorProps) {
-  const stocktakesIn = ({ typed = [] }: Draft) =>
-    members.counts.map(({ names }) => names).filter((names) => includesNames(typed, names))
-  const { draft, isChanged, change, drop } = useDraft<Draft>(
-    path,
-    () => ({ text: textOf(entry), base: entry, unfinished: [] }),
-    (edited) => edited.text !== textOf(edited.base) || stocktakesIn(edited).length > 0,
-  )
-  const { text, base } = draft
-  const stocktakes = stocktakesIn(draft)
-  const [error, setError] = useState<RequestError>()
-  const [busy, setBusy] = useState(false)
-  const type = (text: string): void => change({ text })
-  const typed = (names: readonly string[]): void => {
-    const { typed: known = [] } = draft
-    if (!includesNames(known, names)) change({ typed: [...known, names] })
-  }
-  const unfinished = new UnfinishedInputs(draft.unfinished, (all) => change({ unfinished: all }))
-  const discard = (): void => {
-    drop()
-    done()
-  }
-  const save = async (json: string, seen: VersionedEntry | null): Promise<void> => {
-    if (busy) return
-    setBusy(true)
-    setError(undefined)
-    try {
-      await saveEdit(session, path, { text: json, stocktakes, seen }, entry)
-      discard()
-    } catch (thrown) {
-      setError(requestErrorOf(thrown))
-      // Without a socket, nothing else would bring the change that was in the way.
-      reload()
-    } finally {
-      setBusy(false)
-    }
-  }
-  return { text, base, isChanged, type, typed, unfinished, stocktakes, error, busy, save, discard }
-}
-
-/** Caches each entry's indented JSON, since the editor compares its text with that JSON at every key press. */
-const texts = new WeakMap<VersionedEntry, string>()
-
-function textOf(entry: VersionedEntry | null): string {
-  if (entry === null) return '{}'
-  const text = texts.get(entry) ?? indented(entry.data).text
-  texts.set(entry, text)
-  return text
 }

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { Count } from '../../features/dashboard/count.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
-import { includesNames } from './merge.ts'
+import { fieldAt, includesNames } from './merge.ts'
 import type { Schema } from './schema.ts'
 import type { VersionedEntry } from './watched.ts'
 
@@ -18,21 +18,30 @@ export function fieldsAt(session: Session, path: string): Promise<EntryFields> {
   return session.json<EntryFields>(`?api=members&path=${encodeURIComponent(path)}`)
 }
 
+/** Lists the counters whose values differ between two JSON texts without white space. */
+export function listChangedCounters({ counts }: EntryFields, before: string, after: string) {
+  return counts
+    .map(({ names }) => names)
+    .filter((names) => fieldAt(before, names) !== fieldAt(after, names))
+}
+
 /**
- * Lists the counters whose changes since a version need no question: all but those that both sides have reset.
+ * Splits the counters into those that both sides have reset since a version, and those that need no question. The
+ * values can't tell: a reset may confirm a value, and additions may bring it back.
  * @param stocktakes the counters that the user resets
  */
-export function listUncontestedCounters(
+export function splitCounters(
   { created, updated }: VersionedEntry,
   { counts }: EntryFields,
   stocktakes: readonly (readonly string[])[],
 ) {
   const timestamp = updated > created ? updated : created
-  return counts
-    .filter(
-      ({ names, assigned }) => BigInt(assigned) <= timestamp || !includesNames(stocktakes, names),
-    )
-    .map(({ names }) => names)
+  const isContested = ({ names, assigned }: Count) =>
+    BigInt(assigned) > timestamp && includesNames(stocktakes, names)
+  return {
+    contested: counts.filter(isContested).map(({ names }) => names),
+    uncontested: counts.filter((count) => !isContested(count)).map(({ names }) => names),
+  }
 }
 
 /**

@@ -9,6 +9,8 @@ export interface Difference {
   readonly before: string | undefined
   readonly theirs: string | undefined
   readonly mine: string | undefined
+  /** Set for a counter that both edits have reset. Its values may be equal even so. */
+  readonly isReset?: true
 }
 
 /** The result of a three-way comparison. */
@@ -21,22 +23,31 @@ export interface Comparison {
 export type Choice = 'theirs' | 'mine'
 
 /** True if both concurrent edits changed the JSON field. */
-export function isContested({ before, theirs, mine }: Difference): boolean {
-  return before !== theirs && before !== mine
+export function isContested({ before, theirs, mine, isReset }: Difference): boolean {
+  return isReset ?? (before !== theirs && before !== mine)
+}
+
+export interface CompareOptions {
+  /** The side to keep of each conflicting field, by name. */
+  readonly choices?: ReadonlyMap<string, Choice>
+  /** The counters that both edits have reset. */
+  readonly resets?: readonly (readonly string[])[]
 }
 
 /**
  * Compares two edits of a JSON text with their common base, field by field. Arrays are compared whole.
  * @param before the base; undefined if the path was empty
- * @param choices the side to keep of each conflicting field, by name
  */
 export function compare(
   before: string | undefined,
   theirs: string,
   mine: string,
-  choices: ReadonlyMap<string, Choice> = new Map(),
+  { choices = new Map(), resets = [] }: CompareOptions = {},
 ): Comparison {
-  const merging = new Merging(choices)
+  const merging = new Merging(
+    choices,
+    resets.map((names) => names.join('.')),
+  )
   const [first, second] = [compact(theirs), compact(mine)]
   const merged = merging.merge(
     '',
@@ -51,14 +62,17 @@ class Merging {
   readonly differences: Difference[] = []
   isUndecided = false
   readonly #choices: ReadonlyMap<string, Choice>
+  readonly #resets: readonly string[]
 
-  constructor(choices: ReadonlyMap<string, Choice>) {
+  constructor(choices: ReadonlyMap<string, Choice>, resets: readonly string[]) {
     this.#choices = choices
+    this.#resets = resets
   }
 
   /** Three-way merges one JSON value. Values are compared as text, so they must have no extra whitespace. */
   merge(name: string, before?: string, theirs?: string, mine?: string): string | undefined {
-    if (theirs === mine) return theirs
+    const isWithin = (reset: string) => name === '' || `${reset}.`.startsWith(`${name}.`)
+    if (theirs === mine && !this.#resets.some(isWithin)) return theirs
     if (isObject(theirs) && isObject(mine) && (before === undefined || isObject(before))) {
       return this.#fields(name, {
         before: fieldsOf(before ?? '{}'),
@@ -66,7 +80,13 @@ class Merging {
         mine: fieldsOf(mine),
       })
     }
-    const difference = { name, before, theirs, mine }
+    const difference: Difference = {
+      name,
+      before,
+      theirs,
+      mine,
+      ...(this.#resets.includes(name) && { isReset: true }),
+    }
     this.differences.push(difference)
     if (!isContested(difference)) return before === theirs ? mine : theirs
     const choice = this.#choices.get(name)

@@ -1,12 +1,10 @@
 import { useMemo, useState } from 'preact/hooks'
-import { cut, visible } from '../json.ts'
+import { visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
-import { authorOf } from './changes.tsx'
+import { authorOf, excerptDifferences } from './changes.tsx'
 import type { VersionedEntry } from './watched.ts'
 import { type Choice, compare, type Difference, isContested } from './merge.ts'
 import type { Version } from './versions.ts'
-
-const CELL_CHARACTERS = 120
 
 const MAX_DIFFERENCES = 50
 
@@ -18,6 +16,8 @@ export interface OvertakenProps {
   readonly current: Version | undefined
   /** The edited text; undefined while it is not valid JSON. */
   readonly mine: string | undefined
+  /** The counters that both sides have reset. */
+  readonly resets: readonly (readonly string[])[]
   readonly busy: boolean
   readonly keep: (text: string) => void
   readonly take: () => void
@@ -25,13 +25,16 @@ export interface OvertakenProps {
 
 /** Shows an edit beside a concurrent change, and lets the user decide. */
 export function Overtaken(props: OvertakenProps) {
-  const { before, entry, mine, busy, keep, take } = props
+  const { before, entry, mine, resets, busy, keep, take } = props
   const [choices, setChoices] = useState<ReadonlyMap<string, Choice>>(new Map())
   const choose = (name: string, choice: Choice): void =>
     setChoices(new Map(choices).set(name, choice))
   const found = useMemo(
-    () => (entry && mine !== undefined ? compare(before, entry.data, mine, choices) : undefined),
-    [before, entry, mine, choices],
+    () =>
+      entry && mine !== undefined
+        ? compare(before, entry.data, mine, { choices, resets })
+        : undefined,
+    [before, entry, mine, choices, resets],
   )
   const { both, differences = [] } = found ?? {}
   // A single difference needs no choice by field: the buttons for theirs and mine cover it.
@@ -109,17 +112,18 @@ function Differences({
 }
 
 function Row({ difference, choices, choose }: Choosing & { difference: Difference }) {
-  const { name, before } = difference
+  const { name, isReset } = difference
   return (
     <tr>
       <th scope="row">
         <code>{name === '' ? 'all of it' : visible(name)}</code>
+        {isReset && <div class="hint">you both counted it</div>}
       </th>
-      <td>
-        <Cell text={before} before={before} />
+      <td data-head="Before">
+        <Cell difference={difference} side="before" />
       </td>
       {(['theirs', 'mine'] as const).map((side) => (
-        <td key={side}>
+        <td key={side} data-head={side === 'mine' ? 'Mine' : 'Theirs'}>
           <label>
             {choose && isContested(difference) && (
               <input
@@ -130,7 +134,7 @@ function Row({ difference, choices, choose }: Choosing & { difference: Differenc
                 onChange={() => choose(name, side)}
               />
             )}
-            <Cell text={difference[side]} before={before} />
+            <Cell difference={difference} side={side} />
           </label>
         </td>
       ))}
@@ -138,7 +142,11 @@ function Row({ difference, choices, choose }: Choosing & { difference: Differenc
   )
 }
 
-function Cell({ text, before }: { text: string | undefined; before: string | undefined }) {
-  const shown = <code>{text === undefined ? 'not there' : cut(text, CELL_CHARACTERS)}</code>
-  return text === before ? shown : <b>{shown}</b>
+function Cell({ difference, side }: { difference: Difference; side: 'before' | Choice }) {
+  const { before, theirs, mine, isReset } = difference
+  const text = difference[side]
+  const all = [before, theirs, mine].filter((one) => one !== undefined)
+  const shown = <code>{text === undefined ? 'not there' : excerptDifferences(text, all)}</code>
+  const isChanged = side !== 'before' && (isReset ?? text !== before)
+  return isChanged ? <b>{shown}</b> : shown
 }

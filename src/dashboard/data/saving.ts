@@ -1,6 +1,13 @@
 import { compact } from '../json.ts'
-import { encodePath, entryChanged, RequestError, type Session } from '../session.ts'
-import { type EntryFields, fieldsAt, listUncontestedCounters } from './fields.ts'
+import {
+  encodePath,
+  entryChanged,
+  isTransient,
+  RequestError,
+  requestErrorOf,
+  type Session,
+} from '../session.ts'
+import { type EntryFields, fieldsAt, listChangedCounters, splitCounters } from './fields.ts'
 import {
   compare,
   jsonPatchOf,
@@ -15,13 +22,18 @@ import { entryAt, type VersionedEntry } from './watched.ts'
 export const MERGE_PATCH = 'application/merge-patch+json'
 const JSON_PATCH = 'application/json-patch+json'
 
+/** A version that no entry has. */
+const NO_VERSION = '0'.repeat(24)
+
+type Sender = Pick<Session, 'request'>
+
 /**
  * Saves an edit of an object as a patch. Writing the whole entry would drop the fields that a filter hides, and reset
  * all its counters.
  * @throws RequestError
  */
 export async function saveChanges(
-  session: Session,
+  session: Sender,
   path: string,
   text: string,
   over: Pick<VersionedEntry, 'data' | 'version'> | null,
@@ -34,12 +46,14 @@ export async function saveChanges(
   return patch(session, path, { type: merging ? MERGE_PATCH : JSON_PATCH, body, version })
 }
 
-interface Edit {
+export interface Edit {
   readonly text: string
   /** The counters to set even if they have that value already. */
   readonly stocktakes: readonly (readonly string[])[]
   /** The latest version whose values the user has knowingly replaced. */
   readonly seen: VersionedEntry | null
+  /** A fresh idempotency key, by which {@link wasSaved} can ask for the edit. */
+  readonly key: string
 }
 
 /**
@@ -49,35 +63,62 @@ interface Edit {
 export async function saveEdit(
   session: Session,
   path: string,
-  { text, stocktakes, seen }: Edit,
+  { text, stocktakes, seen, key }: Edit,
   over: VersionedEntry | null,
 ): Promise<unknown> {
-  // The editor learns of a new version before it learns whether that has reset a counter.
-  if (stocktakes.length > 0 && seen && over && seen.version !== over.version) {
-    assertUncontested(seen, over, await fieldsAt(session, path), stocktakes)
-  }
   const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
   const isInBoth = (names: readonly string[]) => fieldAt(after, names) && fieldAt(stored, names)
   const before = without(stored, stocktakes.filter(isInBoth))
+  // The editor learns of a new version before it learns whether that has reset a counter.
+  if (seen && over && seen.version !== over.version) {
+    const members = await fieldsAt(session, path)
+    assertUncontested(seen, over, members, listChangedCounters(members, before, after))
+  }
+  const sender = withIdempotencyKey(session, key)
   try {
-    return await saveChanges(session, path, text, over && { ...over, data: before })
+    return await saveChanges(sender, path, text, over && { ...over, data: before })
   } catch (error) {
     if (over === null || !isOvertaken(error)) throw error
   }
   const entry = await entryAt(session, path)
   if (entry === null) throw entryChanged()
   const members = await fieldsAt(session, path)
-  const edited = members.counts
-    .map(({ names }) => names)
-    .filter((names) => fieldAt(before, names) !== fieldAt(after, names))
+  const edited = listChangedCounters(members, before, after)
   assertUncontested(over, entry, members, edited)
   // The next addition would fail a version check again. So test only the edited fields, and no counter.
   const body = jsonPatchOf(without(before, edited.filter(isInBoth)), after, true)
   if (body === undefined) throw entryChanged()
   const asked = { method: 'PATCH', headers: { 'content-type': JSON_PATCH }, body }
-  return session.request(encodePath(path), asked).catch((error: unknown) => {
+  return sender.request(encodePath(path), asked).catch((error: unknown) => {
     throw isOvertaken(error) ? entryChanged() : error
   })
+}
+
+/**
+ * Asks whether an edit was stored, after its answer was lost. The stored values can't tell, since others may have
+ * changed them again. This sends a patch that can't succeed: the node checks its key before its version.
+ * @throws RequestError if the node gives no answer
+ */
+export async function wasSaved(session: Session, path: string, key: string): Promise<boolean> {
+  const probe = { type: MERGE_PATCH, body: '{}', version: NO_VERSION }
+  try {
+    await patch(withIdempotencyKey(session, key), path, probe)
+    return false
+  } catch (thrown) {
+    const error = requestErrorOf(thrown)
+    if (isTransient(error)) throw error
+    return error.code === 'SKERRY_IDEMPOTENCY_KEY_REUSED'
+  }
+}
+
+function withIdempotencyKey(session: Sender, key: string): Sender {
+  return {
+    request(path, init) {
+      const headers = new Headers(init?.headers)
+      headers.set('idempotency-key', key)
+      return session.request(path, { ...init, headers })
+    },
+  }
 }
 
 /** Removes fields from the base of a patch, so that the patch sets them. */
@@ -96,8 +137,10 @@ function assertUncontested(
   stocktakes: Edit['stocktakes'],
 ): void {
   const texts = { before: earlier.data, theirs: later.data, mine: earlier.data }
-  const { before } = withCurrentCounts(texts, listUncontestedCounters(earlier, members, stocktakes))
-  if (compare(before, later.data, before).differences.length > 0) throw entryChanged()
+  const { contested, uncontested } = splitCounters(earlier, members, stocktakes)
+  const { before } = withCurrentCounts(texts, uncontested)
+  if (contested.length > 0 || compare(before, later.data, before).differences.length > 0)
+    throw entryChanged()
 }
 
 function isOvertaken(error: unknown): boolean {
@@ -109,7 +152,7 @@ function isOvertaken(error: unknown): boolean {
  * @throws RequestError
  */
 export function patch(
-  session: Session,
+  session: Sender,
   path: string,
   { type, body, version }: Record<'type' | 'body' | 'version', string>,
 ): Promise<Response> {
@@ -123,7 +166,7 @@ export function patch(
  * @throws RequestError
  */
 export function write(
-  session: Session,
+  session: Sender,
   path: string,
   text: string,
   version?: string,
@@ -150,10 +193,17 @@ export async function create(
   return target
 }
 
-function post(session: Session, path: string, text: string, headers: Record<string, string>) {
+function post(session: Sender, path: string, text: string, headers: Record<string, string>) {
   return session.request(encodePath(path), {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...headers },
     body: compact(text),
   })
+}
+
+/** Creates an id in the form of a node's indexes: the time in nanoseconds, then eight random digits. */
+export function createId(): string {
+  const time = BigInt(Date.now()) * 1_000_000n
+  const [random] = crypto.getRandomValues(new Uint32Array(1))
+  return time.toString(16).padStart(16, '0') + random!.toString(16).padStart(8, '0')
 }

@@ -1,7 +1,8 @@
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import {
   bodyOf,
-  type RequestError,
+  isTransient,
+  RequestError,
   requestErrorOf,
   type RequestOptions,
   type Session,
@@ -22,16 +23,27 @@ export async function send<T>(
   return (await bodyOf(response, () => response.json())) as T
 }
 
+const EDITED_EARLIER =
+  'Your earlier try may have been stored after all. Cancel, and open this user again to check.'
+
 /** Tracks a request that a button starts. */
 export function useAction() {
   const [isBusy, setBusy] = useState(false)
   const [error, setError] = useState<RequestError>()
+  const hasLostAnswer = useRef(false)
+  const fail = (thrown: unknown): void => {
+    const error = requestErrorOf(thrown)
+    hasLostAnswer.current ||= isTransient(error)
+    // The change that is in the way may then be the user's own.
+    const mayBeOwn = hasLostAnswer.current && error.status === 412
+    setError(mayBeOwn ? new RequestError(error.code, 0, EDITED_EARLIER) : error)
+  }
   const run = (action: () => Promise<void>): void => {
     if (isBusy) return
     setBusy(true)
     setError(undefined)
     void action()
-      .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
+      .catch(fail)
       .finally(() => setBusy(false))
   }
   return { isBusy, error, run }
