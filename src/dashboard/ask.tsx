@@ -18,17 +18,22 @@ export function Ask({ title, question, yes, no, act }: AskProps) {
   const [asked, setAsked] = useState<() => Promise<void>>()
   const [error, setError] = useState<RequestError>()
   const button = useRef<HTMLButtonElement>(null)
+  const isActing = useRef(false)
   const back = (): void => {
     setAsked(undefined)
     requestAnimationFrame(() => button.current?.focus())
   }
   const agree = async (): Promise<void> => {
+    // The second click of a double click must not act again.
+    if (isActing.current) return
+    isActing.current = true
     setError(undefined)
     try {
       await asked!()
     } catch (thrown) {
       setError(requestErrorOf(thrown))
     }
+    isActing.current = false
     back()
   }
   if (asked !== undefined) {

@@ -18,6 +18,9 @@ interface Role {
   readonly users: number
   readonly tokens: number
   readonly claimRules: number
+  readonly everyAccount?: boolean
+  /** The roles in a team of accounts that give this one. */
+  readonly memberRoles?: readonly string[]
   readonly fromLeader?: true
 }
 
@@ -69,12 +72,14 @@ export function Roles(props: ListProps) {
   )
 }
 
-function holdersOf({ users, tokens, claimRules }: Role): string {
+function holdersOf({ users, tokens, claimRules, everyAccount, memberRoles = [] }: Role): string {
   const counts = Object.entries({ user: users, token: tokens, 'claim rule': claimRules })
-  return (
-    counts.flatMap(([noun, count]) => (count > 0 ? counted(count, noun) : [])).join(', ') ||
-    'nobody'
-  )
+  const holders = [
+    ...(everyAccount ? ['every account'] : []),
+    ...memberRoles.map((role) => `each ${visible(role)} of a team`),
+    ...counts.flatMap(([noun, count]) => (count > 0 ? counted(count, noun) : [])),
+  ]
+  return holders.join(', ') || 'nobody'
 }
 
 function Permissions({ permissions }: { permissions: readonly Permission[] }) {

@@ -52,9 +52,10 @@ test('an operator finds the heaviest writer, suspends them with a reason, and re
   await rows.getByText(MARKUP).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
   await dashboard.button('Suspend…').click()
-  await page.getByLabel('Reason').fill('a loop')
+  const reason = `${'The app writes in a loop. '.repeat(18)}Write to us.`
+  await page.getByLabel('Reason').fill(reason)
   await dashboard.button('Suspend').click()
-  await rows.getByText('a loop').waitFor()
+  await rows.getByText(reason).waitFor()
   expect([await bob.write(), await bob.tryPassword()]).toEqual([401, 403])
 
   await dashboard.moves('accounts?show=suspended')
@@ -62,6 +63,19 @@ test('an operator finds the heaviest writer, suspends them with a reason, and re
   await dashboard.button('Resume…').click()
   await dashboard.button('Resume').click()
   await dashboard.shows('0 suspended accounts')
+
+  await dashboard.tab('Rules').click()
+  const holders = (role: string) =>
+    expect.poll(() =>
+      page
+        .getByRole('row', { name: new RegExp(`^(Role )?${role} `) })
+        .locator('td')
+        .last()
+        .innerText(),
+    )
+  await holders('user').toBe('every account')
+  await holders('member').toBe('each owner of a team, each member of a team')
+  await holders('reader').toBe('nobody')
   expect([await bob.tryPassword(), visitor.complaints]).toEqual([200, []])
 })
 

@@ -5,8 +5,8 @@ import { Pill } from '../parts.tsx'
 const MAX_CHARACTERS = 60
 
 /** Shows a text that a user may have chosen, so that it can't push aside, cover or reorder what is around it. */
-export function Chosen({ text }: { text: string }) {
-  return <bdi class="chosen">{cut(text, MAX_CHARACTERS) || <i class="quiet">no name</i>}</bdi>
+export function Chosen({ text, most = MAX_CHARACTERS }: { text: string; most?: number }) {
+  return <bdi class="chosen">{cut(text, most) || <i class="quiet">no name</i>}</bdi>
 }
 
 export function State({ suspension, ban, isGuest, emailVerified }: Account) {

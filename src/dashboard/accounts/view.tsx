@@ -4,6 +4,7 @@ import {
   type AccountPage,
   type AccountQuery,
   type ListedAccount,
+  MAX_REASON_LENGTH,
   MAX_SEARCH_LENGTH,
 } from '../../features/accounts/operator-api.ts'
 import { counted } from '../../features/status/format.ts'
@@ -88,8 +89,8 @@ function Row({ account, onOpen }: { account: ListedAccount; onOpen: () => void }
       <td>
         <State {...account} />
         {reason && (
-          <div class="quiet hint">
-            <Chosen text={reason} />
+          <div class="quiet hint reason">
+            <Chosen text={reason} most={MAX_REASON_LENGTH} />
           </div>
         )}
       </td>

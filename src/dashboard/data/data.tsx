@@ -20,7 +20,12 @@ export function Data({ session, place, change, withheld }: DataProps) {
   const browsed = place.show === '' ? place : placeOf('')
   const found = useListing<Browsed>('browse', { session, place: browsed, change })
   const [composing, setComposing] = useState(false)
-  useEffect(() => setComposing(false), [place.open])
+  useEffect(() => void (place.open !== '' && setComposing(false)), [place.open])
+  const beginEntry = (): void => {
+    // While the address names the open entry, a click on its row would change nothing.
+    go({ ...place, open: '' })
+    setComposing(true)
+  }
   const compose = (path: string | undefined): void => {
     setComposing(false)
     if (path === undefined) return
@@ -30,14 +35,12 @@ export function Data({ session, place, change, withheld }: DataProps) {
   const aside = composing || place.open !== ''
   return (
     <div class={`data ${aside ? 'split' : ''}`}>
-      <Groups {...{ place, withheld }} browsed={found.value} compose={() => setComposing(true)} />
+      <Groups {...{ place, withheld }} browsed={found.value} compose={beginEntry} />
       {place.show === 'deleted' && <Deletes session={session} place={place} change={change} />}
       {place.show === 'conflicts' && <Conflicts {...{ session, place, change }} />}
       {place.show === 'differences' && <Differences {...{ session, place, change }} />}
       {place.show === 'withheld' && <Withheld session={session} change={withheld} />}
-      {place.show === '' && (
-        <Finder {...{ session, found, place }} compose={() => setComposing(true)} />
-      )}
+      {place.show === '' && <Finder {...{ session, found, place }} compose={beginEntry} />}
       {composing && <Composer session={session} path={pathPrefixOf(place)} done={compose} />}
       {!composing && place.open !== '' && (
         <EntryPane

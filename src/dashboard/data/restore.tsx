@@ -4,6 +4,20 @@ import { Failure, focus } from '../parts.tsx'
 import { usePermissions } from '../permissions.ts'
 import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
 
+/** A click this soon after a restore, and this near to its click, may be the second of a slow double click. */
+const DOUBLE_CLICK_MS = 2000
+const DOUBLE_CLICK_PIXELS = 24
+
+/** The last click that has restored something. The rows then move, and another button comes under the pointer. */
+let lastClick: { readonly x: number; readonly y: number; atMs: number } | undefined
+
+function mayBeSecondClick({ clientX, clientY, detail }: MouseEvent): boolean {
+  // A click by the keyboard has no place.
+  if (lastClick === undefined || detail === 0) return false
+  const isNear = Math.hypot(clientX - lastClick.x, clientY - lastClick.y) < DOUBLE_CLICK_PIXELS
+  return isNear && Date.now() - lastClick.atMs < DOUBLE_CLICK_MS
+}
+
 export interface RestoreProps {
   readonly path: string
   /** The name of the button for screen readers. */
@@ -18,11 +32,11 @@ export interface RestoreProps {
 export function Restore({ path, label, title = 'Restore', restore, counts }: RestoreProps) {
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
-  const [asked, setAsked] = useState<readonly string[]>([])
+  const [asked, setAsked] = useState<{ question: string; yes: string }>()
   const button = useRef<HTMLButtonElement>(null)
   if (!usePermissions().may('write', path)) return null
   const close = (): void => {
-    setAsked([])
+    setAsked(undefined)
     button.current?.focus()
   }
   const run = (step: () => Promise<void>): void => {
@@ -34,10 +48,18 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
       .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
       .finally(() => setBusy(false))
   }
-  const askOrRestore = async (): Promise<void> => {
+  const restoreBy = async ({ clientX, clientY }: MouseEvent): Promise<void> => {
+    const click = { x: clientX, y: clientY, atMs: Date.now() }
+    lastClick = click
+    await restore()
+    click.atMs = Date.now()
+  }
+  const askOrRestore = async (click: MouseEvent): Promise<void> => {
+    const isSecond = mayBeSecondClick(click)
     const found = (await counts?.()) ?? []
-    if (found.length > 0) setAsked(found)
-    else await restore()
+    if (found.length > 0) setAsked({ question: describeSetBack(found), yes: 'Set back' })
+    else if (isSecond) setAsked({ question: `${title} this one too?`, yes: `${title} it` })
+    else await restoreBy(click)
   }
   return (
     <>
@@ -48,16 +70,15 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
         ref={button}
         // A disabled button would lose the focus.
         aria-disabled={busy}
-        onClick={() => run(askOrRestore)}
+        onClick={(click) => run(() => askOrRestore(click))}
       >
         {title}
       </button>
-      {asked.length > 0 && (
+      {asked && (
         <span class="confirm" role="group" aria-label="Confirm">
-          This sets back the {asked.length === 1 ? 'counter' : 'counters'}{' '}
-          {visible(asked.join(', '))}, and drops the additions since.{' '}
-          <button type="button" class="danger" onClick={() => run(restore)}>
-            Set back
+          {asked.question}{' '}
+          <button type="button" class="danger" onClick={(click) => run(() => restoreBy(click))}>
+            {asked.yes}
           </button>{' '}
           <button type="button" ref={focus} onClick={close}>
             Leave it
@@ -67,6 +88,11 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
       {error && <Failure error={error} />}
     </>
   )
+}
+
+function describeSetBack(counters: readonly string[]): string {
+  const noun = counters.length === 1 ? 'counter' : 'counters'
+  return `This sets back the ${noun} ${visible(counters.join(', '))}, and drops the additions since.`
 }
 
 /**

@@ -3,7 +3,11 @@ import { withReason } from '../../../core/error-reasons.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import { invalid } from '../../../server/options/kinds.ts'
-import type { AccountSource, Authentication } from '../../../server/tokens/authentication.ts'
+import type {
+  AccountRoles,
+  AccountSource,
+  Authentication,
+} from '../../../server/tokens/authentication.ts'
 import { Holder, type Permission } from '../../../server/tokens/permissions.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
 import { roleOf, SAMPLE_TEAM } from '../../../server/tokens/teams.ts'
@@ -48,6 +52,10 @@ export class AccountTokens implements AccountSource {
     this.#secret = secret
     this.#roles = roles
     this.#teamRoles = new Map(Object.entries(teamRoles))
+  }
+
+  get given(): AccountRoles {
+    return { roles: this.#roles, teamRoles: this.#teamRoles }
   }
 
   issue(session: { id: string; userId: string }): string {

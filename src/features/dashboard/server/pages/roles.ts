@@ -1,5 +1,6 @@
 import { EVERYTHING } from '../../../../core/path.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import type { AccountRoles } from '../../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../../server/tokens/schema.ts'
 import { isOnPage, searchIn } from './query.ts'
 import type { PagesSource } from './source.ts'
@@ -12,13 +13,19 @@ export function rolesPage(
 ) {
   assertMay(principal, 'admin', EVERYTHING)
   const search = searchIn(query)
-  const { own, received } = tokenFiles()
-  const all = [...rolesIn(own), ...rolesIn(received).map((role) => ({ ...role, fromLeader: true }))]
+  const { own, accounts, received } = tokenFiles()
+  const all = [
+    ...rolesIn(own, accounts),
+    ...rolesIn(received).map((role) => ({ ...role, fromLeader: true })),
+  ]
   const roles = all.filter((_role, at) => isOnPage(search, at))
   return { roles, total: all.length, anonymous: own?.anonymous }
 }
 
-function rolesIn({ roles = {}, people = [], tokens = [], claims = [] }: TokenFile = {}) {
+function rolesIn(
+  { roles = {}, people = [], tokens = [], claims = [] }: TokenFile = {},
+  accounts?: AccountRoles,
+) {
   const countByRole = (holders: readonly { readonly roles?: readonly string[] }[]) => {
     // `editor:red` counts for the team role `editor`.
     const defined = (name: string) => (Object.hasOwn(roles, name) ? name : name.split(':', 1)[0]!)
@@ -30,11 +37,17 @@ function rolesIn({ roles = {}, people = [], tokens = [], claims = [] }: TokenFil
   }
   const [usersOf, tokensOf] = [countByRole(people), countByRole(tokens)]
   const rulesOf = countByRole(claims.map(({ role }) => ({ roles: [role] })))
+  const everyAccountHas = countByRole(accounts ? [accounts] : [])
+  const teamRoles = [...(accounts?.teamRoles ?? [])]
   return Object.entries(roles).map(([name, permissions]) => ({
     name,
     permissions,
     users: usersOf(name),
     tokens: tokensOf(name),
     claimRules: rulesOf(name),
+    ...(accounts && {
+      everyAccount: everyAccountHas(name) > 0,
+      memberRoles: teamRoles.filter(([, given]) => given.includes(name)).map(([member]) => member),
+    }),
   }))
 }
