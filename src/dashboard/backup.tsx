@@ -26,7 +26,7 @@ export function viewBackup({ state, backup, findings = [] }: FleetNode): BackupV
 function keepFlagsWhole(text: string) {
   return text.split(/(--\S+)/).map((part) =>
     part.startsWith('--') ? (
-      <code key={part} class="flag">
+      <code key={part} class="unbroken">
         {part}
       </code>
     ) : (

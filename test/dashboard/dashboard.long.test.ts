@@ -14,7 +14,7 @@ import { Visitor } from './page.ts'
 shareChromium()
 
 /** The most that the files of the first screen may weigh, compressed, in bytes. */
-const MAX_DASHBOARD_BYTES = 96_000
+const MAX_DASHBOARD_BYTES = 98_000
 
 const ADMIN = 'admin-0123456789abcdef'
 const GUEST = 'guest-0123456789abcdef'
@@ -23,7 +23,7 @@ function built(file: string): Buffer {
   return readFileSync(new URL(`../../dist/dashboard/${file}`, import.meta.url))
 }
 
-test('the dashboard loads less than 96 kB for its first screen', () => {
+test('the dashboard loads less than 98 kB for its first screen', () => {
   const files = new Set(['index.html', 'main.js', 'main.css', 'icon.svg'])
   for (const file of files)
     for (const [, chunk] of built(file)

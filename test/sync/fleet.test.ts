@@ -200,6 +200,19 @@ test("a peer limited to some patterns may report only on itself, and receives on
   for (const text of heard) expect(JSON.parse(text)).toMatchObject({ id: 'office', peers: [] })
 })
 
+test('a report has the lag of a backup in steps of 10 s, and a limited peer gets no backup', async () => {
+  const loop = new Loop()
+  const backup = { isScheduled: true, lastMs: 5, behindMs: 25_000 }
+  const office = await loopNode(loop, 'office', { about: () => ({ ...about(), backup }) })
+  const depot = await loopNode(loop, 'depot', { about, leader: 'office' })
+  const hand = await greeted(new HandPeer(loop, office, { read: ['users/*'], write: ['users/*'] }))
+  for (let round = 0; round < 2; round++) await passing(loop, [office, depot])
+  const heard = depot.sync.fleet.reports.find(({ id }) => id === 'office')
+  expect(heard?.backup).toEqual({ ...backup, behindMs: 20_000 })
+  const [text] = hand.all('reports').flatMap(({ reports }) => reports)
+  expect(JSON.parse(text!)).not.toHaveProperty('backup')
+})
+
 test("in a large fleet, a follower receives only its leader's report", async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
