@@ -232,7 +232,9 @@ test("in Chromium: a stocktake asks before it replaces somebody else's", async (
   }
   /** Waits for the question, and checks that the other number still stands. */
   const keepMineOver = async (theirs: number) => {
-    await editor.getByRole('row', { name: new RegExp(`left you both counted it \\d+ ${theirs}`) }).waitFor()
+    await editor
+      .getByRole('row', { name: new RegExp(`left you both counted it \\d+ ${theirs}`) })
+      .waitFor()
     expect(await left()).toBe(theirs)
     await dashboard.button('Keep mine only').click()
     await dashboard.button('Edit').waitFor()
