@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { HashTree } from '../../src/core/hash-tree.ts'
 import { allowedScopes } from '../../src/server/access/readable.ts'
 import { Holder } from '../../src/server/tokens/permissions.ts'
-import { Handover, type HandoverFile } from '../../src/state/live/handover.ts'
+import type { HandoverFile } from '../../src/state/options.ts'
 import type { Kept } from '../../src/state/state.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -33,20 +33,14 @@ function createMachine(seed = 1) {
     save: async (bytes) => void (disk.bytes = bytes),
   }
   async function start(options: SceneOptions = {}) {
-    let handover!: Handover
-    const node = await scene({
-      env,
-      engine,
-      attach: (store) => ({ handover: (handover = new Handover(store, env, file)) }),
-      ...options,
-    })
+    const node = await scene({ env, engine, handoverFile: file, ...options })
     const scans = vi.spyOn(node.store, 'visit')
     async function stop(lastWrite?: () => Promise<unknown>): Promise<void> {
       await node.pass()
       node.state.close()
       await lastWrite?.()
       await node.store.close()
-      await handover?.save()
+      await node.state.handOver()
     }
     return { ...node, stop, countScans: () => scans.mock.calls.length }
   }
@@ -140,7 +134,7 @@ test('a version that becomes visible while the node is down is in the tree', asy
 
 test('a tree is ignored after a run that has left the file alone, even if that wrote nothing', async () => {
   const machine = await createStopped()
-  await (await machine.start({ attach: () => ({}) })).stop()
+  await (await machine.start({ handoverFile: undefined })).stop()
   expect(machine.disk.bytes).toBeDefined()
   expect(await checkList(await machine.start(), ALL)).toBe(1)
 })
