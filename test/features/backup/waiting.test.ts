@@ -1,6 +1,6 @@
 import { cpSync, readFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { connect } from '../../../src/client.ts'
+import { connect, runAction } from '../../../src/client.ts'
 import { diagnoseContinuous } from '../../../src/features/backup/server/continuous-findings.ts'
 import type { Header } from '../../../src/features/backup/continuous/catalog.ts'
 import { DailyCount } from '../../../src/features/backup/continuous/daily-count.ts'
@@ -79,7 +79,8 @@ test("a device's backlog of 400 calls shares its segments", async () => {
   watcher.watch('sales/*', (list) => (sales = list.length))
   const device = tablet()
   const offline = await device.start()
-  await Promise.all(Array.from({ length: 400 }, () => offline.push('sell/*', {})))
+  const call = () => runAction(offline, 'sell/*', { run: () => [] }, {})
+  await Promise.all(Array.from({ length: 400 }, call))
 
   const before = bucket.segmentCount
   bucket.hold()
