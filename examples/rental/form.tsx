@@ -50,8 +50,9 @@ export function Form<Name extends string>(props: FormProps<Name>) {
           {options ? (
             <select name={name} disabled={isSending}>
               <option />
+              {/* By this key, a choice is undone if its text changes, as with a new price. */}
               {options.map(({ id, title }) => (
-                <option key={id} value={id}>
+                <option key={`${id} ${title}`} value={id}>
                   {title}
                 </option>
               ))}

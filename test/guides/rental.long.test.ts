@@ -150,11 +150,15 @@ test('a clerk invoices, cancels and removes, and the job invoices the rest', asy
   const items = ['Drill: 0.01 a day', 'Saw: 5.00 a day']
   await lists(ada, 'Items', ['Axe: 0.01 a day', ...items])
   await doubleTap(buttonIn(ada, 'Items', 'Axe', 'Remove'), () => lists(ada, 'Items', items))
+  const choice = ada.getByRole('form', { name: 'Book' }).getByLabel('Item')
+  await choice.selectOption({ label: 'Drill, 0.01 a day' })
   await press(ada, 'Items', 'Drill', 'Edit')
   const long = 'W'.repeat(100)
   await expectToFit(ada)
   await submit(ada, 'Save', { Name: long, 'Cents a day': '250' })
   await lists(ada, 'Items', ['Saw: 5.00 a day', `${long}: 2.50 a day`])
+  // The clerk has chosen the item at its former price.
+  expect(await choice.inputValue()).toBe('')
   await expectToFit(ada)
 
   const bookings = [
