@@ -32,7 +32,11 @@ test(`${GUIDE} does what it says`, { timeout: 240_000 }, async (context) => {
 
     await enter('Sign up')
     await expect.poll(() => alerts, PATIENT).toEqual([expect.stringContaining('Open the link')])
+    // Without its cookies, this is another browser.
+    await page.context().clearCookies()
     await page.goto((await run('grep verify-email server.log')).trim())
+    await page.getByPlaceholder('Choose a password').fill('a long password', PATIENT)
+    await page.getByRole('button', { name: 'Save' }).click()
     await enter('Sign in')
     await add('Logo')
     await lists(['1. Logo'])

@@ -69,8 +69,15 @@ const hasDiary = (page: Page, diary: string) =>
 
 async function submit(page: Page, button: string, password = PASSWORD): Promise<void> {
   await page.getByLabel('E-mail').fill(EMAIL)
-  await page.getByLabel('Password').fill(password)
+  await page.getByLabel('Password', { exact: true }).fill(password)
   await press(page, button)
+}
+
+async function choosePassword(page: Page, password: string, notice: string): Promise<void> {
+  await shows(page, 'choose')
+  await page.getByLabel('New password').fill(password)
+  await press(page, 'Save')
+  await page.getByText(notice).waitFor()
 }
 
 /** Edits and leaves the field in one step, since the first value of the page's watch would replace an unsaved edit. */
@@ -111,7 +118,7 @@ test("the guide's app, with real mail: sign-up, reset, an offline sign-out in tw
   const mobile = await phone.visit(url)
   await submit(mobile, 'Forgot password')
   await mobile.goto(await smtp.nextLink())
-  await mobile.getByText('Sign in with your new password.').waitFor()
+  await choosePassword(mobile, 'a new password', 'Sign in with your new password.')
   await shows(first, 'form')
   await hasDiary(first, '')
   expect(await storedText(first)).toContain('sunshine')
@@ -138,12 +145,20 @@ test("the guide's app, with real mail: sign-up, reset, an offline sign-out in tw
   await mobile.reload()
   await press(mobile, 'Delete account')
   for (const page of [first, second, mobile]) await shows(page, 'form')
-  expect(asked).toEqual(['Choose', 'Changes', 'Delete'])
+  expect(asked).toEqual(['Changes', 'Delete'])
 
   await submit(first, 'Sign up')
   await first.getByText('Open the link in your mail.').waitFor()
-  await mobile.goto(await smtp.nextLink())
-  await mobile.getByText('Sign in with your new password.').waitFor()
+  const verification = await smtp.nextLink()
+  await mobile.goto(verification)
+  await choosePassword(mobile, 'short', 'Password too short')
+  await mobile.evaluate('localStorage.passwordToken = "expired"')
+  await choosePassword(mobile, 'a third password', 'That link has expired')
+  await mobile.goto(verification)
+  await shows(mobile, 'choose')
+  await mobile.goto(url)
+  await choosePassword(mobile, 'a third password', 'Sign in with your new password.')
+  await shows(mobile, 'form')
   await submit(first, 'Sign in')
   await first.getByText('Invalid email or password').waitFor()
   expect([...laptop.failures, ...phone.failures]).toEqual([])
