@@ -73,6 +73,27 @@ test('in Chromium: a stocktake asks about any other, whatever value that has lef
   await dashboard.button('Save').click()
   await expectRow('9 9 30')
   expect(await data()).toEqual({ price: 20, left: 9 })
+  await dashboard.button('Take theirs').click()
+
+  // A write of the whole entry resets the counter too, and leaves a plain number.
+  await edit('left', '9')
+  await state.set(LAMP, { price: 21, left: 12 })
+  await expectRow('9 left: theirs 12 left: mine 9')
+  await page.getByLabel('left: mine').check()
+  await dashboard.button('Keep the chosen values').click()
+  await settle()
+  expect(await data()).toEqual({ price: 21, left: 9 })
+
+  await sell()
+  await edit('left', '30')
+  await page.route(
+    `**/${LAMP}`,
+    (route) => state.set(LAMP, { price: 21, left: 8 }).then(() => route.continue()),
+    overtake,
+  )
+  await dashboard.button('Save').click()
+  await expectRow('8 8 30')
+  expect(await data()).toEqual({ price: 21, left: 8 })
 })
 
 test('in Chromium: a conflict on a long text shows where each side has changed it', async (context) => {

@@ -24,6 +24,8 @@ export interface SentEdit {
 }
 
 export interface EditDraft extends Draft {
+  /** The counters of the entry when the edit began. */
+  readonly counters?: readonly (readonly string[])[]
   readonly sent?: SentEdit | undefined
 }
 

@@ -1,9 +1,9 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 import { indented } from '../json.ts'
 import { useLoaded } from '../poll.ts'
 import { isTransient, type RequestError, requestErrorOf, type Session } from '../session.ts'
-import { type Draft, type EditDraft, type SentEdit, useDraft } from './drafts.ts'
-import type { EntryFields } from './fields.ts'
+import { type EditDraft, type SentEdit, useDraft } from './drafts.ts'
+import { type EntryFields, withReplacedCounters } from './fields.ts'
 import { includesNames } from './merge.ts'
 import { createId, type Edit, saveEdit, wasSaved } from './saving.ts'
 import { UnfinishedInputs } from './unfinished.ts'
@@ -21,15 +21,20 @@ export interface EditingProps {
 
 /** Holds the draft of an entry, and saves it. */
 export function useEditing(props: EditingProps) {
-  const { session, path, entry, members, reload, done } = props
-  const stocktakesIn = ({ typed = [] }: Draft) =>
-    members.counts.map(({ names }) => names).filter((names) => includesNames(typed, names))
+  const { session, path, entry, reload, done } = props
+  const listed = props.members.counts.map(({ names }) => names)
+  const stocktakesIn = ({ typed = [], counters = [] }: EditDraft) =>
+    typed.filter((names) => includesNames([...listed, ...counters], names))
   const { draft, latest, isChanged, change, drop } = useDraft<EditDraft>(
     path,
-    () => ({ text: textOf(entry), base: entry, unfinished: [] }),
+    () => ({ text: textOf(entry), base: entry, unfinished: [], counters: listed }),
     (edited) => edited.text !== textOf(edited.base) || stocktakesIn(edited).length > 0,
   )
-  const { text, base, sent } = draft
+  const { text, base, sent, counters = [] } = draft
+  const members = useMemo(
+    () => withReplacedCounters(props.members, counters, entry),
+    [props.members, draft.counters, entry],
+  )
   const [error, setError] = useState<RequestError>()
   const [isSavedEarlier, setSavedEarlier] = useState(false)
   /** What the node had when the running save began. */
@@ -69,10 +74,10 @@ export function useEditing(props: EditingProps) {
     else change({ sent: { ...answer.sent, over: answer.entry } })
   }, [answer])
 
-  const send = async (edit: Omit<Edit, 'key'>): Promise<void> => {
+  const send = async (edit: Omit<Edit, 'key' | 'counters'>): Promise<void> => {
     const key = createId()
     try {
-      await saveEdit(session, path, { ...edit, key }, known.entry)
+      await saveEdit(session, path, { ...edit, key, counters }, known.entry)
     } catch (thrown) {
       if (isTransient(requestErrorOf(thrown))) change({ sent: { key, text, over: known.entry } })
       else if (sent) change({ sent: undefined })
@@ -80,7 +85,7 @@ export function useEditing(props: EditingProps) {
     }
     discard()
   }
-  const save = async (edit: Omit<Edit, 'key'>): Promise<void> => {
+  const save = async (edit: Omit<Edit, 'key' | 'counters'>): Promise<void> => {
     if (saving) return
     setSaving(known)
     setError(undefined)

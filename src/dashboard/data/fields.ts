@@ -26,16 +26,39 @@ export function listChangedCounters({ counts }: EntryFields, before: string, aft
 }
 
 /**
+ * Adds the counters of an edit's start that the node no longer lists. A write of the whole entry has reset those, and
+ * left plain numbers.
+ */
+export function withReplacedCounters(
+  members: EntryFields,
+  counters: readonly (readonly string[])[],
+  entry: VersionedEntry | null,
+): EntryFields {
+  const listed = members.counts.map(({ names }) => names)
+  const replaced = counters.filter((names) => !includesNames(listed, names))
+  if (entry === null || replaced.length === 0) return members
+  const reset = { assigned: String(findLastWrite(entry)), isBelowZero: false, isInDoubt: false }
+  return {
+    ...members,
+    counts: [...members.counts, ...replaced.map((names) => ({ names, ...reset }))],
+  }
+}
+
+function findLastWrite({ created, updated }: VersionedEntry): bigint {
+  return updated > created ? updated : created
+}
+
+/**
  * Splits the counters into those that both sides have reset since a version, and those that need no question. The
  * values can't tell: a reset may confirm a value, and additions may bring it back.
  * @param stocktakes the counters that the user resets
  */
 export function splitCounters(
-  { created, updated }: VersionedEntry,
+  since: VersionedEntry,
   { counts }: EntryFields,
   stocktakes: readonly (readonly string[])[],
 ) {
-  const timestamp = updated > created ? updated : created
+  const timestamp = findLastWrite(since)
   const isContested = ({ names, assigned }: Count) =>
     BigInt(assigned) > timestamp && includesNames(stocktakes, names)
   return {

@@ -2,12 +2,19 @@ import { compact } from '../json.ts'
 import {
   encodePath,
   entryChanged,
+  isDenied,
   isTransient,
   RequestError,
   requestErrorOf,
   type Session,
 } from '../session.ts'
-import { type EntryFields, fieldsAt, listChangedCounters, splitCounters } from './fields.ts'
+import {
+  type EntryFields,
+  fieldsAt,
+  listChangedCounters,
+  splitCounters,
+  withReplacedCounters,
+} from './fields.ts'
 import {
   compare,
   jsonPatchOf,
@@ -50,6 +57,8 @@ export interface Edit {
   readonly text: string
   /** The counters to set even if they have that value already. */
   readonly stocktakes: readonly (readonly string[])[]
+  /** The counters of the entry when the edit began. */
+  readonly counters: readonly (readonly string[])[]
   /** The latest version whose values the user has knowingly replaced. */
   readonly seen: VersionedEntry | null
   /** A fresh idempotency key, by which {@link wasSaved} can ask for the edit. */
@@ -63,15 +72,17 @@ export interface Edit {
 export async function saveEdit(
   session: Session,
   path: string,
-  { text, stocktakes, seen, key }: Edit,
+  { text, stocktakes, counters, seen, key }: Edit,
   over: VersionedEntry | null,
 ): Promise<unknown> {
   const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
   const isInBoth = (names: readonly string[]) => fieldAt(after, names) && fieldAt(stored, names)
   const before = without(stored, stocktakes.filter(isInBoth))
+  const loadMembers = async (entry: VersionedEntry) =>
+    withReplacedCounters(await fieldsAt(session, path), counters, entry)
   // The editor learns of a new version before it learns whether that has reset a counter.
   if (seen && over && seen.version !== over.version) {
-    const members = await fieldsAt(session, path)
+    const members = await loadMembers(over)
     assertUncontested(seen, over, members, listChangedCounters(members, before, after))
   }
   const sender = withIdempotencyKey(session, key)
@@ -82,7 +93,7 @@ export async function saveEdit(
   }
   const entry = await entryAt(session, path)
   if (entry === null) throw entryChanged()
-  const members = await fieldsAt(session, path)
+  const members = await loadMembers(entry)
   const edited = listChangedCounters(members, before, after)
   assertUncontested(over, entry, members, edited)
   // The next addition would fail a version check again. So test only the edited fields, and no counter.
@@ -97,7 +108,7 @@ export async function saveEdit(
 /**
  * Asks whether an edit was stored, after its answer was lost. The stored values can't tell, since others may have
  * changed them again. This sends a patch that can't succeed: the node checks its key before its version.
- * @throws RequestError if the node gives no answer
+ * @throws RequestError if the node gives no answer, or refuses the user
  */
 export async function wasSaved(session: Session, path: string, key: string): Promise<boolean> {
   const probe = { type: MERGE_PATCH, body: '{}', version: NO_VERSION }
@@ -106,7 +117,7 @@ export async function wasSaved(session: Session, path: string, key: string): Pro
     return false
   } catch (thrown) {
     const error = requestErrorOf(thrown)
-    if (isTransient(error)) throw error
+    if (isTransient(error) || isDenied(error)) throw error
     return error.code === 'SKERRY_IDEMPOTENCY_KEY_REUSED'
   }
 }
