@@ -39,5 +39,14 @@ export function useStatusLoader(
 }
 
 export function useVerdict(status: Status | undefined): Verdict | undefined {
-  return useMemo(() => status && verdictOf(status, shortMoment), [status])
+  return useMemo(() => status && judge(status), [status])
+}
+
+/** Failed tasks are no finding in their first minutes, but the page shows them, so it must not say that all is well. */
+function judge(status: Status): Verdict {
+  const verdict = verdictOf(status, shortMoment)
+  if (!verdict.isWell || !status.failedTasks) return verdict
+  const headline =
+    status.failedTasks === 1 ? 'A scheduled task is failing' : 'Scheduled tasks are failing'
+  return { ...verdict, headline, isWell: false }
 }

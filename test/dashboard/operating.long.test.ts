@@ -120,6 +120,11 @@ test('in Chromium: scheduled tasks are listed with their errors after a restart,
   await dashboard.button('held').click()
   await expect.poll(() => rows.count()).toBe(1)
 
+  // The task that is left has failed for under five minutes, and is no finding yet.
+  await dashboard.moves('overview')
+  await page.getByRole('heading', { name: 'A scheduled task is failing' }).waitFor()
+  await dashboard.moves('tasks?show=held')
+
   await signIn('auditor')
   await rows.waitFor()
   await expect.poll(() => rows.getByRole('button').allInnerTexts()).toEqual(['Run…'])

@@ -38,8 +38,9 @@ export function Tasks({ session, status, place, tick }: ViewProps & { place: Rou
   })
   const [outcome, setOutcome] = useState('')
   const readsAll = usePermissions().may('read')
-  const retry = async (pattern: string): Promise<void> => {
-    const answer = await send<Retried>(session, '_skerry/tasks', { retry: pattern }).finally(reload)
+  const retry = async (pattern: string, version?: string): Promise<void> => {
+    const body = { retry: pattern, version }
+    const answer = await send<Retried>(session, '_skerry/tasks', body).finally(reload)
     setOutcome(describeRetry(answer))
   }
   const remove = async ({ path, version }: ListedTask): Promise<void> => {
@@ -76,7 +77,7 @@ export function Tasks({ session, status, place, tick }: ViewProps & { place: Rou
                 key={task.path}
                 task={task}
                 isRecurring={isRecurring(task.path)}
-                retry={() => retry(task.path)}
+                retry={() => retry(task.path, task.version)}
                 remove={() => remove(task)}
               />
             ))}
@@ -95,7 +96,7 @@ interface Retried {
 }
 
 function describeRetry({ retried, whyWaiting }: Retried): string {
-  if (retried === 0) return 'Nothing was retried: it is running or has ended.'
+  if (retried === 0) return 'Nothing was retried: it is running, or has run or changed meanwhile.'
   if (whyWaiting) return `Made ${nameTasks(retried)} due, but ${whyWaiting}.`
   return `${nameTasks(retried)} will run now.`
 }

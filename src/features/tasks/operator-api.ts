@@ -38,7 +38,7 @@ export interface TroubledTask {
 
 /** A row of `GET /_skerry/tasks/list`. */
 export interface ListedTask extends TroubledTask {
-  /** The version of its entry, for a delete that must not hit another task at its path. */
+  /** The version of its entry, for a retry or delete that must not hit another task at its path. */
   readonly version: string
   /** The time of `error`. */
   readonly failedAt: number | undefined
@@ -66,6 +66,8 @@ export interface TaskSurvey extends Readonly<Record<TaskState, number>> {
   readonly runsOn: string | undefined
   /** Set if this node does not run the due tasks now. */
   readonly whyWaiting: string | undefined
+  /** The number of tasks that have failed a try and are not held, also while the next one runs. */
+  readonly failed: number
   /** The time since which an untried task is due. */
   readonly dueSince: number | undefined
   /** The soonest time of the tasks that wait. */

@@ -21,7 +21,7 @@ const SURVEY_PAUSE_FACTOR = 100
 /** Runs the scheduled tasks of a node while its server leads, and keeps track of their state. */
 export class Scheduler {
   findings: readonly Finding[] = []
-  /** The number of tasks whose last try has failed, as of the last survey. */
+  /** The number of this node's tasks that have failed, as of the last survey. */
   failedCount = 0
   readonly #parts: StateParts
   readonly #log: TaskLog
@@ -105,9 +105,8 @@ export class Scheduler {
     if (SURVEY_PAUSE_FACTOR * this.#surveyMs <= SURVEY_MS) await this.survey()
   }
 
-  async list(search: TaskSearch): Promise<TaskPage> {
-    const page = await listTasks(this.#parts, this.#runners, search)
-    return { tasks: await this.survey(), ...page }
+  list(search: TaskSearch): Promise<Pick<TaskPage, 'rows' | 'total'>> {
+    return listTasks(this.#parts, this.#runners, search)
   }
 
   /** Lists the tasks that a retry makes due. A glob names only those that have failed, and a path any that waits. */
@@ -164,10 +163,9 @@ export class Scheduler {
       findings.push(...diagnoseMissing(declared, missingMs, circumstances))
     }
     this.findings = findings
-    this.failedCount = surveys.reduce(
-      (sum, one) => sum + one.retrying + one.givenUp + one.inDoubt,
-      0,
-    )
+    this.failedCount = surveys
+      .filter(({ runsOn = circumstances.node }) => runsOn === circumstances.node)
+      .reduce((sum, { failed }) => sum + failed, 0)
     return surveys
   }
 

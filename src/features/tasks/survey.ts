@@ -86,6 +86,11 @@ export async function surveyTasks(
     () => (tally = new Tally()),
   )
   const failures = new TaskFailures(parts)
+  let failed = tally.triedAgain
+  // Only the server that runs a first try knows that it has yet to end, so the others go by its error.
+  await new TimeSlice(parts.env).each(tally.triedOnce, async (path) => {
+    if (failures.read(path, readTask((await store.read(path))?.data).record.key)) failed++
+  })
   const troubled: TroubledTask[] = []
   for (const { path, state, dueAt, tries } of tally.troubled) {
     const { record } = readTask((await store.read(path))?.data)
@@ -98,6 +103,7 @@ export async function surveyTasks(
     runsOn: task.runsOn,
     whyWaiting: explainWait(task.runsOn, circumstances),
     ...tally.counts,
+    failed,
     dueSince: first && findDueTime(first),
     nextAt: tally.nextAt,
     troubled,
@@ -118,6 +124,9 @@ class Tally {
   }
   nextAt: number | undefined
   firstDue: TaskRow | undefined
+  /** The tasks that are not held: the paths of those with one try, and the number of those with more. */
+  readonly triedOnce: string[] = []
+  triedAgain = 0
   /** For each state that needs attention, the tasks with the most tries. */
   readonly #examples = new Map<TaskState, TaskRow[]>([
     ['givenUp', []],
@@ -134,6 +143,8 @@ class Tally {
   add(row: TaskRow): void {
     const { state, dueAt, tries } = row
     this.counts[state]++
+    if (state !== 'held' && tries === 1) this.triedOnce.push(row.path)
+    if (state !== 'held' && tries > 1) this.triedAgain++
     if (state === 'waiting' || state === 'retrying')
       this.nextAt = Math.min(this.nextAt ?? Infinity, dueAt!)
     if (state === 'due' && dueAt! < (this.firstDue?.dueAt ?? Infinity)) this.firstDue = row

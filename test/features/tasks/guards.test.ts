@@ -2,9 +2,10 @@ import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { z } from 'zod'
 import { connect } from '../../../src/client.ts'
-import { createServer, type ServerConfig } from '../../../src/index.ts'
+import { type AnyTask, createServer, type ServerConfig } from '../../../src/index.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
+import { logbook } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
 import { outcome, photo, tokenOf } from '../files/scene.ts'
 import { openNode, provider } from './scene.ts'
@@ -77,6 +78,24 @@ test('the list has only the tasks that an operator may read', async () => {
   const headers = { authorization: `Bearer ${tokenOf('ada')}` }
   const listed = await fetch(`${node.url}/_skerry/tasks/list`, { headers })
   expect(await listed.json()).toMatchObject({ total: 1, rows: [{ path: 'mails/1' }] })
+})
+
+test('the examples name only the failed tasks that an operator may read', async () => {
+  const tokenFile = await tokenFileOf({
+    ada: [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['mails/1'] }],
+  })
+  const refuse: AnyTask['effect'] = (_read, _data, { path }) =>
+    Promise.reject(new Error(`no mailbox for ${path}`))
+  const tasks = { 'mails/*': { effect: refuse, attempts: 1 } }
+  const node = await runningNode({ tokenFile, tasks, logger: logbook().logger })
+  for (const path of ['mails/1', 'mails/2']) await node.state.set(path, { dueAt: 0 })
+  await node.runDueTasks()
+  const headers = { authorization: `Bearer ${tokenOf('ada')}` }
+  for (const route of ['tasks', 'tasks/list']) {
+    const answer = await (await fetch(`${node.url}/_skerry/${route}`, { headers })).text()
+    expect(answer).toContain('no mailbox for mails/1')
+    expect(answer).not.toContain('mails/2')
+  }
 })
 
 test('a visitor of a static node sets no task, and a task uses closed paths', async () => {

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { TaskPage } from '../../../src/features/tasks/operator-api.ts'
+import type { ListedTask, TaskPage } from '../../../src/features/tasks/operator-api.ts'
 import { RECORD } from '../../../src/store/records.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { controlledEffect, DAY, MINUTE, openNode, provider } from './scene.ts'
@@ -180,4 +180,48 @@ test('the list has the first 1,000 tasks in the order of their times, and a sear
   expect(await list('filter=mails/0')).toEqual([1, 'mails/0'])
   expect(await list('state=held')).toEqual([0])
   expect((await ask('state=lost')).status).toBe(400)
+})
+
+test('a retry of a listed version does not run a recurring task again that has passed meanwhile', async () => {
+  const bank = provider()
+  bank.isDown = true
+  const node = await openNode({
+    tasks: { invoices: { cron: '0 3 * * *', timeZone: 'UTC', effect: bank.effect } },
+  })
+  const url = `${node.server.url}/_skerry/tasks`
+  const list = async () => ((await (await fetch(`${url}/list`)).json()) as TaskPage).rows[0]!
+  const retry = async ({ path, version }: ListedTask) => {
+    const body = JSON.stringify({ retry: path, version })
+    const answer = await (await fetch(url, { method: 'POST', body })).json()
+    await node.step(0)
+    return answer
+  }
+  await node.step(0)
+  expect(await retry(await list())).toEqual({ retried: 1 })
+  const failing = await list()
+  bank.isDown = false
+  await node.step(MINUTE)
+  expect(await retry(failing)).toEqual({ retried: 0 })
+  expect(bank.tries).toHaveLength(2)
+})
+
+test('a task counts as failed from its first failure, also while its next try runs', async () => {
+  const { effect, next } = controlledEffect()
+  const node = await openNode({ tasks: { 'mails/*': { effect } } })
+  const countFailed = async () => {
+    await node.ask('task', 'list')
+    return node.server.status().failedTasks
+  }
+  await node.state.set('mails/1', { dueAt: 0 })
+  const first = await next()
+  expect(await countFailed()).toBe(0)
+  first.reject(new Error('the provider is down'))
+  await node.step(0)
+  expect(await countFailed()).toBe(1)
+  node.clock.advance(1000)
+  const second = await next(2)
+  expect(await countFailed()).toBe(1)
+  second.resolve('sent')
+  await node.step(0)
+  expect(await countFailed()).toBe(0)
 })

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { TaskPage } from '../../../src/features/tasks/operator-api.ts'
 import type { AnyTask } from '../../../src/index.ts'
 import { serverOn } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
@@ -26,12 +27,19 @@ test('of two servers on PostgreSQL, the leader runs the tasks, and the other tak
   await standby.state.set('charges/2', { dueAt: 0 })
   const failed = await first.next(2)
   expect(second.tries).toEqual([])
+  const list = async () =>
+    (await (await fetch(`${standby.url}/_skerry/tasks/list`)).json()) as TaskPage
+  expect((await list()).tasks).toMatchObject([{ failed: 0 }])
   const closed = leader.close()
   await expect.poll(() => leader.app.server.listening).toBe(false)
   failed.reject(new Error('the provider is down'))
   await closed
   const repeated = await second.next()
   expect(repeated).toMatchObject({ key: failed.key, attempt: 2 })
+  expect(await list()).toMatchObject({
+    tasks: [{ failed: 1 }],
+    rows: [{ path: 'charges/2', error: 'the provider is down' }],
+  })
   repeated.resolve('second')
   await standby.runDueTasks()
   expect(await standby.state.list('receipts/*')).toMatchObject([

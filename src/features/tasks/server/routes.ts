@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
-import { assertKey } from '../../../core/path.ts'
+import { assertKey, isGlob } from '../../../core/path.ts'
+import type { Principal } from '../../../server/access/access.ts'
 import { writerIn } from '../../../server/access/policy.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { numberIn } from '../../../server/http/page-number.ts'
@@ -13,17 +14,19 @@ import type { State } from '../../../state/state.ts'
 import type { WriteRequest } from '../../../state/writes/writing.ts'
 import type { TaskSearch } from '../listing.ts'
 import type { Scheduler } from '../scheduler.ts'
-import { TASK_STATES } from '../operator-api.ts'
+import { TASK_STATES, type TaskSurvey } from '../operator-api.ts'
 
 /** The number of retries that share a commit. */
 const RETRIES_AT_ONCE = 500
 
 const MAX_PAGE_ROWS = 100
 
+const OVERTAKEN = ['SKERRY_NOT_FOUND', 'SKERRY_PRECONDITION_FAILED']
+
 export const operations: Record<string, Operation> = {
   'GET /_skerry/tasks': {
     summary:
-      'Counts the scheduled tasks of each glob by their state, with examples of those that fail, as `{"tasks":[…]}`.',
+      'Counts the scheduled tasks of each glob by their state, with examples of those that fail and that the caller may read, as `{"tasks":[…]}`.',
     answers: { 200: ref('Any') },
   },
   'GET /_skerry/tasks/list': {
@@ -34,7 +37,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/tasks': {
     summary:
-      'Takes `{"retry":"mails/*"}`, and makes the failed tasks of that glob due, or any one task by its path. Answers `{"retried":2}`.',
+      'Takes `{"retry":"mails/*"}`, and makes the failed tasks of that glob due, or any one task by its path, with `version` only if it still has that one. Answers `{"retried":2}`.',
     answers: { 200: ref('Any') },
     errors: [408, 413, 415],
     body: JSON_BODY,
@@ -45,23 +48,42 @@ export const operations: Record<string, Operation> = {
 export function taskRoutes(app: FastifyInstance, state: State, scheduler: Scheduler): void {
   const { parts } = state
   readBodiesAsJson(app)
-  app.get('/_skerry/tasks', async () => ({ tasks: await scheduler.survey() }))
-  app.get('/_skerry/tasks/list', (request) => scheduler.list(parseSearch(request, state)))
+  const survey = async (principal: Principal) =>
+    (await scheduler.survey()).map((each) => omitUnreadable(each, principal))
+  app.get('/_skerry/tasks', async ({ principal }) => ({ tasks: await survey(principal) }))
+  app.get('/_skerry/tasks/list', async (request) => {
+    const page = await scheduler.list(parseSearch(request, state))
+    return { tasks: await survey(request.principal), ...page }
+  })
   app.post<{ Body: Buffer | undefined }>('/_skerry/tasks', async (request) => {
-    const { retry } = bodyFields(request.body, ['retry'])
+    const { retry, version } = bodyFields(request.body, ['retry', 'version'])
     if (typeof retry !== 'string') throw skerryError('REQUEST_INVALID', "send 'retry' as text")
     assertKey(retry)
+    if (version !== undefined && (typeof version !== 'string' || isGlob(retry)))
+      throw skerryError('REQUEST_INVALID', "send 'version' as text, and only with a path")
+    const options = { by: writerIn(request), ...(version !== undefined && { ifMatch: version }) }
     const paths = await scheduler.listRetriable(retry)
     if (paths === undefined)
       throw skerryError('REQUEST_INVALID', `this node has no scheduled tasks under '${retry}'`)
     let retried = 0
     for (let at = 0; at < paths.length; at += RETRIES_AT_ONCE) {
       const some = paths.slice(at, at + RETRIES_AT_ONCE)
-      const done = await Promise.all(some.map((path) => makeDue(parts, path, writerIn(request))))
+      const done = await Promise.all(some.map((path) => makeDue(parts, path, options)))
       retried += done.filter(Boolean).length
     }
     return { retried, whyWaiting: scheduler.explainWait(retry) }
   })
+}
+
+/** A path or an error may quote a task's data, and `admin` does not include `read`. */
+function omitUnreadable(survey: TaskSurvey, principal: Principal): TaskSurvey {
+  const isReadable = ({ path }: { path: string }) => principal.may('read', path)
+  const { troubled, unbooked } = survey
+  return {
+    ...survey,
+    troubled: troubled.filter(isReadable),
+    unbooked: unbooked && isReadable(unbooked) ? unbooked : undefined,
+  }
 }
 
 /** @throws SKERRY_REQUEST_INVALID, SKERRY_RANGE_INVALID */
@@ -82,18 +104,18 @@ function parseSearch({ raw, principal }: FastifyRequest, state: State): TaskSear
   }
 }
 
-/** Resolves to false if the task has ended meanwhile. */
+/** Resolves to false if the task has ended meanwhile, or no longer has the version. */
 async function makeDue(
   { functions }: StateParts,
   path: string,
-  by: WriteRequest['by'],
+  options: { by: WriteRequest['by']; ifMatch?: string },
 ): Promise<boolean> {
-  const request = { op: 'patch', path, data: '{"dueAt":0}', by } as const
+  const request = { op: 'patch', path, data: '{"dueAt":0}', ...options } as const
   try {
     await commitPlan(functions, () => functions.planner.plan(request), {})
     return true
   } catch (error) {
-    if (error instanceof SkerryError && error.code === 'SKERRY_NOT_FOUND') return false
+    if (error instanceof SkerryError && OVERTAKEN.includes(error.code)) return false
     throw error
   }
 }
