@@ -77,6 +77,28 @@ const step = fc.oneof(
 )
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
 
+const deliverEach = (...texts: string[]): Step => ({
+  till: 0,
+  items: texts.map((text) => [['add', 'tea', text]]),
+  lagMs: 0,
+  isImmediate: false,
+  isRepeated: false,
+})
+
+/** Additions that break each rule amid a run. The first step has the node measure its folders. */
+const BREAKING = [
+  deliverEach('{"left":0}'),
+  deliverEach(
+    '{"left":0}',
+    '{"sold":1}',
+    '{"sold":1}',
+    '{"cost":1e20}',
+    '{"$inc":1}',
+    '{"$inc":1}',
+  ),
+  deliverEach(...Array<string>(5).fill('{"left":-1}')),
+]
+
 /** Starts a node, and returns a function that plays steps in a new shop there. */
 async function startShops({ options = {}, write, isFollowed, permission }: Rules) {
   const env = new ManualEnv()
@@ -164,7 +186,7 @@ test.each(Object.entries(RULES))(
       })
       expect(actual).toEqual(expected)
     })
-    await fc.assert(property, { numRuns: runCount(8, { soak: 300 }) })
+    await fc.assert(property, { examples: [[BREAKING]], numRuns: runCount(6, { soak: 300 }) })
     expect(added.mock.calls.length > 0).toBe(rules.hasRuns ?? true)
   },
 )
