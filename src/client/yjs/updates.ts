@@ -28,6 +28,14 @@ export function hasGap({ store }: Y.Doc): boolean {
   return Boolean(store.pendingStructs ?? store.pendingDs)
 }
 
+/** Lists the typed strings of the updates that wait for earlier ones. */
+export function listWaitingStrings({ store }: Y.Doc): string[] {
+  const structs = store.pendingStructs ? Y.decodeUpdateV2(store.pendingStructs.update).structs : []
+  return structs.flatMap((struct) =>
+    struct instanceof Y.Item && struct.content instanceof Y.ContentString ? struct.content.str : [],
+  )
+}
+
 /** Call it before Yjs collects the deleted content, as in the event `afterTransaction`. */
 export function onlyDeletesFormats(transaction: Y.Transaction): boolean {
   const { beforeState, afterState, deleteSet } = transaction

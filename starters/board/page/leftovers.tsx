@@ -1,9 +1,8 @@
 import { useEffect, useState } from 'react'
 import { useWatch } from 'skerry/react'
-import { SkerryProvider } from 'skerry/yjs'
+import { readStrandedText, SkerryProvider } from 'skerry/yjs'
 import * as Y from 'yjs'
 import { client, closeText, openTexts, report } from './session.ts'
-import { readText } from './texts.ts'
 
 /**
  * A device that is offline can still write on a task that somebody has deleted. The node takes those checklist items
@@ -60,7 +59,7 @@ function Text({ path }: { path: string }) {
   const [text, setText] = useState('')
   useEffect(() => {
     const doc = new Y.Doc()
-    doc.on('afterTransaction', () => setText(readText(doc)))
+    doc.on('afterTransaction', () => setText(readStrandedText(doc, 'body')))
     const provider = new SkerryProvider(client, path, doc)
     openTexts.set(provider, path)
     return () => void closeText(provider)

@@ -1,9 +1,9 @@
 import { useEffect, useState } from 'react'
 import type { RefusedWrite } from 'skerry/client'
 import { useSync, useWatch } from 'skerry/react'
+import { readRefusedText } from 'skerry/yjs'
 import { client, report } from './session.ts'
 import { COLUMNS, formatDate, PRIORITIES, type Status } from './tasks.ts'
-import { readRefusedText } from './texts.ts'
 
 const { sync } = client
 
@@ -68,7 +68,7 @@ function Refused({ writes }: { writes: RefusedWrite[] }) {
   // Later edits of a description need the refused ones, so those stay while the user has the task.
   const isGone = hasLeft || isMissing
   const paths = writes.map((each) => each.write.path).filter((path) => isGone || !isText(path))
-  const description = readRefusedText(writes.filter(({ write }) => isText(write.path)))
+  const description = readRefusedText(writes, 'body')
   function discard() {
     if (!confirm('Discard your change?')) return
     for (const path of paths) sync.dismiss(path, 'refused').catch(report)
