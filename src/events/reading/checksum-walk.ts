@@ -19,8 +19,9 @@ export async function* walkByChecksums(
   }))
   let answering = sources
   const unreachable = (id: string, error: unknown) => {
-    answering = answering.filter((source) => source.id !== id)
+    // Nobody awaits a page that was fetched ahead. If this throws for one, the walk for texts must ask that node again.
     options.unreachable(id, error)
+    answering = answering.filter((source) => source.id !== id)
   }
   for await (const batch of walk([local, ...peers], { ...options, unreachable })) {
     const rows: WalkedRow[] = []
