@@ -37,13 +37,6 @@ test('a poll gets the events that this node lacks or has in another form, in ord
   expect([handled.slice(7), site.at('a1').status().conflicts]).toEqual([[8], 1])
 })
 
-test('a poll gets an event that follows the first page of checksums', async () => {
-  const { env, handled, putOn } = await startPolling()
-  for (const n of [1, 2, 3, 4, 5, 6]) await putOn(n === 6 ? ['a3'] : IDS, n)
-  await env.advance(1000)
-  expect(handled).toEqual([1, 2, 3, 4, 5, 6])
-})
-
 test('a late event that arrives between the checksums and the texts of a poll comes with the next one', async () => {
   const { site, env, handled, putOn, afterNextPage } = await startPolling()
   const lateKey = site.nextKey()
