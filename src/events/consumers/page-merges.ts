@@ -3,7 +3,7 @@ import { PREFIX_END } from '../log/digests.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import type { ProgressCopy, Replies } from './progress-copy.ts'
 
-/** The highest key that any other member had saved as handled, with the state in which they were asked. */
+/** The key holds only while the worker's count of assignments and the list of peers are these. */
 interface Horizon {
   readonly key: string
   readonly assignments: number
@@ -11,10 +11,12 @@ interface Horizon {
 }
 
 /**
- * Merges the other members' progress for each page of a shared consumer, and asks only about keys up to a horizon.
+ * Merges the other members' progress for each page of a shared consumer, and asks only about keys up to a horizon:
+ * the highest key that any of them had saved as handled.
  *
  * The horizon is taken after the worker has got its slots, so their former owners have saved no key above it. The
- * owners of other slots send their keys unasked. A lost save only makes its events seem to wait, until {@link reset}.
+ * owners of other slots send their keys unasked. If such a call is lost, its events count as waiting here until the
+ * next {@link reset}, but this member does not handle them.
  */
 export class PageMerges {
   readonly #copy: ProgressCopy
