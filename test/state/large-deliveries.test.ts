@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { MAX_DELIVERED_ITEMS } from '../../src/core/protocol/delivery.ts'
 import { Quota } from '../../src/state/quota.ts'
+import { WaitingError } from '../../src/state/writes/client-write.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { outcomeOf, scene, type SceneOptions } from './scene.ts'
 import { type Call, describeResult, readMessage, Till } from './tills.ts'
@@ -92,6 +93,16 @@ test.each([
   env.advance(1000)
   expect((await deliver([print(calls)]))[0]).toMatch('SKERRY_BATCH_TOO_HEAVY')
   expect(await readStock()).toBe('{"left":0}')
+})
+
+test('an addition in a run counts once against those limits, though its batch runs again', async () => {
+  const { state, print, readStock } = await shop()
+  const batch = print([...Array<Call>(150).fill(SELL), ['add', 'stock/new', '{"left":-1}']])
+  const items = readMessage([batch], by)
+  for (const write of items.flat()) write.isAtOnlyNode = true
+  const [result] = await state.deliver('a'.repeat(32), items)
+  expect(result).toBeInstanceOf(WaitingError)
+  expect(await readStock()).toBe('{"left":-150}')
 })
 
 test('each write of a large message counts against a quota', async () => {
