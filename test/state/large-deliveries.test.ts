@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { MAX_DELIVERED_ITEMS } from '../../src/core/protocol/delivery.ts'
 import { Quota } from '../../src/state/quota.ts'
-import { WaitingError } from '../../src/state/writes/client-write.ts'
+import { type ClientWrite, WaitingError } from '../../src/state/writes/client-write.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { outcomeOf, scene, type SceneOptions } from './scene.ts'
 import { type Call, describeResult, readMessage, Till } from './tills.ts'
@@ -103,6 +103,17 @@ test('an addition in a run counts once against those limits, though its batch ru
   const [result] = await state.deliver('a'.repeat(32), items)
   expect(result).toBeInstanceOf(WaitingError)
   expect(await readStock()).toBe('{"left":-150}')
+})
+
+test('a slow recovery writes all copies that share a timestamp', async () => {
+  const env = new VirtualEnv()
+  const { state } = await shop({ env, filters: { 'sales/*': { write: () => env.advance(10) } } })
+  const stamp = env.now()
+  const recovered = { created: stamp, over: undefined, isRaw: true }
+  const copies = Array.from({ length: 100 }, (_, n): ClientWrite => {
+    return { kind: 'set', path: `sales/${n}`, data: '1', step: 0n, stamp, by, recovered }
+  })
+  expect(await state.deliver('b'.repeat(32), copies)).toEqual(Array(100).fill('written'))
 })
 
 test('each write of a large message counts against a quota', async () => {
