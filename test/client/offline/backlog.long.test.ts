@@ -74,3 +74,33 @@ test('a user can sign out as soon as nothing of a backlog is pending', async () 
   await back.erase()
   expect(await node.state.count('sales/*')).toMatchObject({ count: SALES })
 })
+
+test('an app sees the result or refusal of each push to an action, in a long backlog too', async () => {
+  // The second message has more than the 500 results that a device keeps.
+  const calls = 700
+  const issue = current.defineAction()({
+    run(_read, { number }: { number: number }) {
+      if (number === calls - 10) throw new Error('sold out')
+      return { writes: [], result: number }
+    },
+  })
+  const node = await createServer({ port: 0, memory: true, actions: { 'issue/*': issue } })
+  onTestFinished(() => node.close())
+  await node.listen()
+  const options = { WebSocket, offline: 'app', directory: scratchDir() }
+  const away = current.connect(NOWHERE, options)
+  await Promise.all(Array.from({ length: calls }, (_, number) => away.push('issue/*', { number })))
+  await away.close()
+  const back = current.connect(node.url, options)
+  onTestFinished(async () => void (await back.close()))
+  const seen = new Set<unknown>()
+  await new Promise<void>((resolve) => {
+    back.sync.subscribe(({ ready, pending, results = [] }) => {
+      for (const { result } of results) seen.add(result)
+      if (ready && pending === 0) resolve()
+    })
+  })
+  expect(back.sync.state.refused).toHaveLength(1)
+  expect(seen.size).toBe(calls - 1)
+  expect(await node.state.count('issue/*')).toMatchObject({ count: calls - 1 })
+})
