@@ -56,6 +56,7 @@ test('a client is greeted with all that it needs, and gets the time on request',
     groups: true,
     nullIsMissing: true,
     totals: true,
+    deliveryBytes: 1024 * 1024,
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
   const time = Number(node.store.time())
