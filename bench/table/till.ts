@@ -39,10 +39,10 @@ const QUESTIONS: readonly [name: string, question: string, aim?: number][] = [
   ['firstPage', 'first page by name, from then on', 1],
   ['keystroke', 'a keystroke of a prefix search', 0.5],
   ['sale', `a sale with ${WAITING.toLocaleString('en')} waiting`, 1.7],
-  ['delivery', 'delivering those', 0.8],
+  ['delivery', 'delivering those', 0.5],
   ['firstReconnect', 'first reconnect, after ten changes', 1],
   ['reconnect', 'the same, from then on', 1],
-  ['afterRestart', 'the same, after the server has restarted', 2],
+  ['afterRestart', 'the same, after the server has restarted', 0.5],
   ['block', 'longest block of the tab (0: under 50)'],
 ]
 

@@ -35,8 +35,8 @@ const ALIKE = [
   /^(GET|DELETE) \/_pivot\/(?!pivot\/\{path\}$)|^DELETE \/_pivot|\/_skerry\/pivot\//,
   /\/_skerry\/events\/(?!batch|repair|\{key\})/,
   /\/_skerry\/cluster(?!\/distribute|\/release)/,
-  // These pass an index as a count does, and a retry patches 500 tasks at a time.
-  /\/_skerry\/tasks$/,
+  // These pass an index as a count does. A list holds at most 2,000 rows of a glob, and a retry patches 500 at a time.
+  /\/_skerry\/tasks(\/list)?$/,
 ]
 
 test('the fuzzer knows each route and each operation of a socket', async () => {
