@@ -17,6 +17,7 @@ import type { Row } from './row.ts'
 export const CHROMIUM = pathOf('chromium-headless-shell') ?? pathOf('chromium')
 
 const ARTICLES = 50_000
+const FEW_ARTICLES = 20_000
 const MANY_ARTICLES = 200_000
 const BATCH = 1000
 
@@ -33,9 +34,15 @@ const QUESTIONS: readonly [name: string, question: string, aim?: number][] = [
   ['reload', 'reload, until the first barcode is found', 1],
   ['reloadOfMany', `the same with ${MANY_ARTICLES.toLocaleString('en')} articles`],
   ['load', 'reload, until all is in memory and indexed'],
-  ['earlyBarcode', 'a barcode, right after a reload'],
+  ['startCpu', 'a start that catches up: processor'],
+  ['startCpuOfFew', `the same with ${FEW_ARTICLES.toLocaleString('en')} articles`],
+  ['startCpuOfMany', `the same with ${MANY_ARTICLES.toLocaleString('en')} articles`],
+  ['startHeap', 'heap after that start'],
+  ['startHeapOfFew', `the same with ${FEW_ARTICLES.toLocaleString('en')} articles`],
+  ['startHeapOfMany', `the same with ${MANY_ARTICLES.toLocaleString('en')} articles`],
+  ['earlyBarcode', 'a barcode, right after a reload', 1],
   ['barcode', 'a barcode, once memory has loaded', 0.5],
-  ['firstSort', 'first page by name, once after a reload', 1.5],
+  ['firstSort', 'first page by name, once after a reload', 1],
   ['firstPage', 'first page by name, from then on', 1],
   ['keystroke', 'a keystroke of a prefix search', 0.5],
   ['sale', `a sale with ${WAITING.toLocaleString('en')} waiting`, 1.7],
@@ -54,16 +61,25 @@ export async function* till(): AsyncGenerator<Row> {
     const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
     execFileSync('npm', ['install', ...flags, ...PEER_PACKAGES])
   }
-  const [many, own, ...peers] = await takeTurns([
+  const [many, few, own, ...peers] = await takeTurns([
     // The first sync of so many would take each peer several minutes.
     measure('skerry', skerryBackend, MANY_ARTICLES),
+    measure('skerry', skerryBackend, FEW_ARTICLES),
     measure('skerry', skerryBackend),
     ...names.map((name) => measure(name.toLowerCase(), couchDbBackend)),
   ])
-  const ours: Times = { ...own, reloadOfMany: many!['reload'] }
+  const ours: Times = {
+    ...own,
+    reloadOfMany: many!['reload'],
+    startCpuOfFew: few!['startCpu'],
+    startCpuOfMany: many!['startCpu'],
+    startHeapOfFew: few!['startHeap'],
+    startHeapOfMany: many!['startHeap'],
+  }
   for (const [key, question, aim] of QUESTIONS) {
     yield {
-      ...{ section: 'till', question, ours: ours[key]!, unit: 'ms' },
+      ...{ section: 'till', question, ours: ours[key]! },
+      unit: key.startsWith('startHeap') ? 'MB' : 'ms',
       peers: names.map((name, at) => ({ name, value: peers[at]![key] ?? NaN })),
       ...(aim !== undefined && peers.length > 0 && { goal: { bound: '≤', value: aim } }),
     }
@@ -96,7 +112,13 @@ async function* measure(
       await page.goto(line.url)
       return page
     }
-    return yield* playDay({ openTab, line, backend, articles, endsAfterReloads: count > ARTICLES })
+    return yield* playDay({
+      openTab,
+      line,
+      backend,
+      articles,
+      endsAfterReloads: count !== ARTICLES,
+    })
   } finally {
     await browser.close()
     line.close()

@@ -4,6 +4,7 @@ import { median } from '../lib/figures.ts'
 import { elapsed } from '../lib/load.ts'
 import type { Backend } from './backends.ts'
 import type { Article } from './catalogue.ts'
+import { type Cost, measureCost } from './cost.ts'
 import type { openLine } from './line.ts'
 import type { Turns } from './turns.ts'
 
@@ -31,7 +32,7 @@ export interface Scene {
 
 export type Times = Readonly<Record<string, number | undefined>>
 
-/** Plays a till's day in a page that has one of `pages/` as the global `side`. Checks each answer. Times are in ms. */
+/** Plays a till's day in a page that has one of `pages/` as the global `side`. Checks each answer. Times are in ms, the heap in MB. */
 export async function* playDay(scene: Scene): Turns<Times> {
   const { line, backend, articles } = scene
   let page = await scene.openTab()
@@ -91,7 +92,26 @@ export async function* playDay(scene: Scene): Turns<Times> {
     await elapsed(SETTLE_MS)
     blocks.push(...(await takeBlocks()))
   }
+  const costs: Cost[] = []
+  for (let round = 0; round < ROUNDS; round++) {
+    yield
+    await backend.write(spread(10, 20 + round).map((article) => ({ ...article, cents: 2 })))
+    // Chromium delays a tab's WebSockets by seconds once many have failed, as they have in all these reloads.
+    await page.close()
+    page = await scene.openTab()
+    line.restore()
+    const startApp = async () => {
+      await scan(spread(1, 77 + round))
+      await firstPages(1)
+      await scan(spread(EARLY_SCANS, 100 + round))
+      await timed(page, 'await (till.catchUp ?? till.pull)()')
+    }
+    costs.push(await measureCost(page, startApp))
+    line.cut()
+  }
   const start = {
+    startCpu: median(costs.map(({ cpuMs }) => cpuMs)),
+    startHeap: median(costs.map(({ heapMb }) => heapMb)),
     reload: median(reloads),
     firstSort: median(firstSorts),
     earlyBarcode: median(earlyScans),
@@ -99,7 +119,6 @@ export async function* playDay(scene: Scene): Turns<Times> {
   }
   if (scene.endsAfterReloads) return start
   yield
-  // Chromium delays a tab's WebSockets by seconds once many have failed, as they have in all these reloads.
   await page.close()
   page = await scene.openTab()
   await scan(spread(1, 0))

@@ -38,11 +38,13 @@ export function open(origin) {
       while ((await storedIndexes()) < 2)
         await new Promise((resolve) => globalThis.setTimeout(resolve, 200))
     },
-    // A count waits until all is in memory.
+    // A count of the whole list waits until that is in memory.
     async warmUp() {
+      await client.count('articles/*')
       for (const field of ['barcode', 'name'])
         await client.count('articles/*', { where: { [field]: '' } })
     },
+    catchUp: () => client.sync.caughtUp(),
     async pull() {
       reconnect()
       await until(({ loading }) => loading)
