@@ -13,8 +13,6 @@ const CHECKSUM_BYTES = 4
 /** Keeps the hash trees of kept lists in a data directory. The file needs no sync, since it has a checksum. */
 export function openHandoverFile(data: string, logger: Logger): HandoverFile {
   const path = join(data, 'kept-trees')
-  const warn = (error: unknown) =>
-    logger.warn({ err: error, path }, 'the lists that devices keep have to be read again')
   return {
     take() {
       if (!existsSync(path)) return undefined
@@ -24,17 +22,13 @@ export function openHandoverFile(data: string, logger: Logger): HandoverFile {
         const bytes = file.subarray(CHECKSUM_BYTES)
         return computeChecksum(bytes).equals(file.subarray(0, CHECKSUM_BYTES)) ? bytes : undefined
       } catch (error) {
-        warn(error)
+        logger.warn({ err: error, path }, 'the saved hashes of kept lists could not be read')
         return undefined
       }
     },
     async save(bytes) {
-      try {
-        await writeFile(path, [computeChecksum(bytes), bytes], { mode: PRIVATE_FILE })
-        giveToOwner(path)
-      } catch (error) {
-        warn(error)
-      }
+      await writeFile(path, [computeChecksum(bytes), bytes], { mode: PRIVATE_FILE })
+      giveToOwner(path)
     },
   }
 }

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
+import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
 import { releasedBuild } from '../released/builds.ts'
@@ -20,6 +21,12 @@ test('a returning device causes a scan only if the file is damaged, or another r
     await Promise.all(changed.map((path) => node.state.set(path, { run: node.store.run })))
     const expected = await node.state.list('articles/*')
     const scans = vi.spyOn(node.store, 'visit')
+    // On a real disk, this read can take longer than the rest of the stop.
+    const aside = node.store.aside.bind(node.store)
+    vi.spyOn(node.store, 'aside').mockImplementation(async (limit) => {
+      for (let turn = 0; turn < 100; turn++) await turnEnd()
+      return aside(limit)
+    })
     const device = connected(node.url, { offline: 'till', directory, keep: ['articles/*'] })
     await device.sync.caughtUp()
     const pick = ({ path, data }: { path: string; data: unknown }) => ({ path, data })

@@ -39,8 +39,8 @@ function createMachine(seed = 1) {
       await node.pass()
       node.state.close()
       await lastWrite?.()
-      await node.store.close()
       await node.state.handOver()
+      await node.store.close()
     }
     return { ...node, stop, countScans: () => scans.mock.calls.length }
   }
