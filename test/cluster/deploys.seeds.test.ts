@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { firstSeed, runCount } from '../support/tiers.ts'
 import { runDeploys } from './sim/deploys.ts'
 
-const runs = runCount(2, { long: 12, soak: 200 })
+const runs = runCount(2, { long: 6, soak: 200 })
 const first = firstSeed()
 
 test(

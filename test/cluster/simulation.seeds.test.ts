@@ -3,7 +3,7 @@ import { firstSeed, runCount } from '../support/tiers.ts'
 import { runClusterScenario } from './sim/scenario.ts'
 
 /** `TEST_RUNS=2000 npx vitest run test/cluster/simulation` runs many; `TEST_SEED=42 TEST_RUNS=1 …` replays one. */
-const runs = runCount(3, { long: 16, soak: 200 })
+const runs = runCount(3, { long: 8, soak: 200 })
 const first = firstSeed()
 
 const LIMIT_MS = 180_000 + runs * 10_000

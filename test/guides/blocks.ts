@@ -60,7 +60,7 @@ export const RUN_ELSEWHERE = [
   ['docs/operate/backup.md', '--backup-to', 'test/features/backup/s3.long.test.ts'],
   ['docs/operate/backup.md', '--encrypt-to', 'test/cli/age.long.test.ts'],
   ['docs/operate/fleet.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
-  ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
+  ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.soak.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
   ['docs/users.md', 'client.signIn', 'test/features/users/client.test.ts'],
   ['docs/operate/shops.md', '--config', 'test/guides/shops.long.test.ts'],

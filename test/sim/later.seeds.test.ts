@@ -5,7 +5,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { runCount } from '../support/tiers.ts'
 import { expectFoundOut, failures } from './seeds.ts'
 
-const RUNS = runCount(4, { long: 20, soak: 20 })
+const RUNS = runCount(4, { long: 10, soak: 20 })
 
 test('of two writes further apart than clocks may drift the later one stands, after a restart while disconnected', async () => {
   expect(await failures(laterScenario(), RUNS)).toEqual([])

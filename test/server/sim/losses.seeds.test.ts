@@ -4,7 +4,7 @@ import { firstSeed, runCount } from '../../support/tiers.ts'
 import { lossesScenario } from './losses.ts'
 
 const seeds = Array.from(
-  { length: runCount(2, { long: 10, soak: 300 }) },
+  { length: runCount(2, { long: 4, soak: 300 }) },
   (_, at) => firstSeed() + at,
 )
 

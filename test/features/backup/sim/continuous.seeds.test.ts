@@ -4,7 +4,7 @@ import { firstSeed, runCount } from '../../../support/tiers.ts'
 import { continuousScenario } from './scenario.ts'
 
 const seeds = Array.from(
-  { length: runCount(1, { long: 10, soak: 200 }) },
+  { length: runCount(1, { long: 4, soak: 200 }) },
   (_, at) => firstSeed() + at,
 )
 

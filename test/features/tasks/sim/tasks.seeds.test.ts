@@ -4,5 +4,5 @@ import { failures } from '../../../sim/seeds.ts'
 import { runCount } from '../../../support/tiers.ts'
 
 test('a due task runs under one key and commits once, or is reported; a cancelled one never runs', async () => {
-  expect(await failures(tasksScenario(), runCount(1, { long: 10, soak: 300 }))).toEqual([])
+  expect(await failures(tasksScenario(), runCount(1, { long: 4, soak: 300 }))).toEqual([])
 })

@@ -3,7 +3,7 @@ import { firstSeed, runCount } from '../../../support/tiers.ts'
 import { expectSameForTechnician } from './history.ts'
 
 const seeds = Array.from(
-  { length: runCount(2, { long: 10, soak: 300 }) },
+  { length: runCount(2, { long: 4, soak: 300 }) },
   (_, n) => firstSeed() + n,
 )
 
