@@ -68,6 +68,15 @@ describe.each(VALUE_WAYS)('a move by the %s', (way) => {
     expect(await list('archive/*')).toEqual([{ ...done, cost: 4 }])
   })
 
+  test('is refused as such a copy, also if a deleted entry of another shape shares that value', async () => {
+    const { node, write } = await open(way, [])
+    await node.state.set('tasks/1', { ...LOGO, status: 'open', size: 1, cost: 4 })
+    await node.state.set('tasks/2', { ...LOGO, status: 'open', cost: 5 })
+    const target = push({ ...LOGO, status: 'done' })
+    const moving = write(target, remove('tasks/1'), remove('tasks/2'))
+    await expect(moving).rejects.toThrow("can't tell which")
+  })
+
   test('takes them onto a stored entry, unless it is unclear whose values stay', async () => {
     const { node, write, list } = await open(way, ['Logo', 'Site', 'Flyer'])
     await node.state.set('archive/1', { title: 'Old logo', cost: 9 })

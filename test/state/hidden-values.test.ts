@@ -124,3 +124,18 @@ test('a value that the write filter encodes and the read filter decodes is encod
     JSON.stringify({ pin: btoa('1234'), card: '4111' }),
   )
 })
+
+test('a changed copy is refused if it lacks the hidden field of only the second deleted entry', async () => {
+  const showStatus: Filter<{ status: string; n: number }>['read'] = (_path, { data }) => ({
+    data: { status: data.status, n: data.n },
+  })
+  const { values } = await scene({ filters: { 'a/*': { read: showStatus } } })
+  await values.set('a/1', { status: 'open', n: 1, cost: 4 })
+  await values.set('a/2', { status: 'open', n: 2, margin: 5 })
+  const replacing = values.batch([
+    { op: 'delete', path: 'a/1' },
+    { op: 'delete', path: 'a/2' },
+    { op: 'set', path: 'a/3', data: { status: 'open', n: 3, cost: 6 } },
+  ])
+  await expect(replacing).rejects.toMatchObject(code('FILTER_REFUSED'))
+})

@@ -65,6 +65,17 @@ export function omitsHidden(stored: unknown, shown: unknown, sent: unknown): boo
   )
 }
 
+/** Prints where read filters hide or change data, and what they show there. {@link omitsHidden} depends only on that. */
+export function printHiddenParts(stored: unknown, shown: unknown): string {
+  if (!isObject(stored) || !isObject(shown))
+    return isEqual(stored, shown) ? '' : `=${JSON.stringify(shown)}`
+  const printField = (name: string): string => {
+    const parts = printHiddenParts(stored[name], valueAt(shown, [name]))
+    return parts && `${JSON.stringify(name)}(${parts})`
+  }
+  return Object.keys(stored).map(printField).join('')
+}
+
 /**
  * True if a moved entry would show more than its caller has sent of a value that the move has carried along.
  * @param kept the data `sent` with those values

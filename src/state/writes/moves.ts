@@ -7,7 +7,7 @@ import { isRecord } from '../../core/value.ts'
 import type { EntryStore, Preceding, Write } from '../../store/entry-store.ts'
 import { mayRound } from '../rules/exact.ts'
 import { printSorted } from '../rules/print-sorted.ts'
-import { hasHiddenParts, omitsHidden } from './hidden.ts'
+import { hasHiddenParts, omitsHidden, printHiddenParts } from './hidden.ts'
 
 // A batch that deletes an entry and creates one with its fields moves that entry. The caller has copied only what it
 // could read, so the rest has to come from the deleted entry.
@@ -45,6 +45,13 @@ interface Candidate {
   readonly hasValues: boolean
   /** True if it has the value of at least one. */
   readonly sharesValue: boolean
+}
+
+/** The printed fields of a source. */
+interface ShownFields {
+  readonly all: ReadonlyMap<string, string>
+  /** Those that a move must copy. */
+  readonly own: readonly (readonly [name: string, field: string])[]
 }
 
 /** The ways in which a creation can resemble a source, the most certain first. */
@@ -95,7 +102,7 @@ export class Moves {
       if (slice.isOver) await slice.next()
       const source = this.#toSource(store.readNow(path as string))
       if (!source) continue
-      if (this.#findCandidates(source).length > 0) this.#listed++
+      if (!this.#indexed.findCandidates(source).next().done) this.#listed++
       else if (this.#listedLoosely < MAX_LISTED_SOURCES && this.#hasLooseCopy(source))
         this.#listedLoosely++
       else continue
@@ -117,7 +124,14 @@ export class Moves {
     const isNew = ({ path }: Creation) =>
       path.endsWith('*') || this.#deleted.has(path) || commit.read(path) === undefined
     const created = new Set(this.#creations.filter(isNew))
-    const candidates = sources.flatMap((source) => this.#findCandidates(source))
+    // Pair the plain moves first, or entries with equal values would all be compared with each other.
+    const copies = sources.flatMap((source) => this.#indexed.findCopiesWithId(source))
+    this.#pairUnique(
+      copies.filter(({ creation }) => created.has(creation)),
+      MATCHES.indexOf('id and values'),
+    )
+    const unpaired = new Set(sources).difference(new Set(this.#paired.values()))
+    const candidates = [...unpaired].flatMap((source) => [...this.#indexed.findCandidates(source)])
     const open = this.#pair(candidates.filter(({ creation }) => created.has(creation)))
     // The id alone does not tell a move onto a stored entry from an edit of that entry.
     const onto = candidates.filter(
@@ -128,7 +142,7 @@ export class Moves {
       ({ creation, source, hasValues }) => !hasValues && this.#paired.get(creation) === source,
     )
     this.#edits = new Set(edits.map(({ creation }) => creation))
-    const hiding = new Set(sources.filter(mayLackParts))
+    const hiding = new Set(unpaired.values().filter(mayLackParts))
     for (const { source, creation } of open)
       if (hiding.has(source)) this.#ambiguous.set(creation, source)
     this.#doubtChangedCopy(
@@ -155,13 +169,8 @@ export class Moves {
    * or an unrelated one that must not get its hidden fields. One such entry refuses the batch.
    */
   #doubtChangedCopy(sources: ReadonlySet<Source>, creations: ReadonlySet<Creation>): void {
-    if (creations.size === 0) return
-    for (const source of sources) {
-      const creation = this.#indexed.findChangedCopy(source, creations)
-      if (creation === undefined) continue
-      this.#ambiguous.set(creation, source)
-      return
-    }
+    const found = creations.size > 0 ? this.#indexed.findChangedCopy(sources, creations) : undefined
+    if (found) this.#ambiguous.set(found.creation, found.source)
   }
 
   #hasLooseCopy(source: Source): boolean {
@@ -205,10 +214,6 @@ export class Moves {
     return stored && this.#show(stored)
   }
 
-  #findCandidates(source: Source): Candidate[] {
-    return this.#indexed.findCandidates(source)
-  }
-
   get #indexed(): CreationIndex {
     return (this.#index ??= new CreationIndex(this.#creations))
   }
@@ -220,6 +225,7 @@ class CreationIndex {
   readonly #byId: ReadonlyMap<string, readonly Creation[]>
   readonly #byField = new Map<string, Creation[]>()
   readonly #data = new Map<Creation, unknown>()
+  readonly #shown = new WeakMap<Source, ShownFields>()
 
   constructor(creations: readonly Creation[]) {
     this.#byId = Map.groupBy(creations, ({ path }) => lastSegment(path))
@@ -231,56 +237,98 @@ class CreationIndex {
     }
   }
 
-  findCandidates(source: Source): Candidate[] {
-    const all = printFields(source.shown)
-    const shown = withoutComputed(all, source)
-    const namesakes = new Set(this.#byId.get(lastSegment(source.stored.path)))
-    const [rarest = []] = shown
-      .map(([, field]) => this.#byField.get(field) ?? [])
-      .sort((a, b) => a.length - b.length)
-    return [...new Set([...namesakes, ...rarest])].flatMap((creation) => {
-      const fields = this.#fields.get(creation)!
-      const hasValues = shown.every(([name, field]) => fields.get(name) === field)
-      const hasId = namesakes.has(creation) && shown.every(([name]) => fields.has(name))
-      if (!hasValues && !hasId) return []
-      const hasMore = fields.keys().some((name) => !all.has(name))
-      // Any entry has all fields of one that shows none.
-      if (hasMore && shown.length === 0) return []
-      const byValues = hasMore ? 'values and more fields' : 'values'
-      const match = hasId ? (hasValues ? 'id and values' : 'id') : byValues
-      const sharesValue = hasValues || shown.some(([name, field]) => fields.get(name) === field)
-      return { source, creation, rank: MATCHES.indexOf(match), hasValues, sharesValue }
-    })
+  *findCandidates(source: Source): Generator<Candidate, void> {
+    const id = lastSegment(source.stored.path)
+    for (const creation of this.#byId.get(id) ?? []) yield* this.#compare(source, creation)
+    for (const creation of findShortest(this.#listByValue(source)))
+      if (lastSegment(creation.path) !== id) yield* this.#compare(source, creation)
+  }
+
+  /** Finds the candidates that have both the id and the values of a source. */
+  findCopiesWithId(source: Source): Candidate[] {
+    const namesakes = this.#byId.get(lastSegment(source.stored.path))
+    if (namesakes === undefined) return []
+    return findShortest([namesakes, ...this.#listByValue(source)])
+      .flatMap((creation) => this.#compare(source, creation))
+      .filter(({ rank }) => MATCHES[rank] === 'id and values')
   }
 
   /** True if any creation has the value of a shown field. */
-  sharesValue({ shown }: Source): boolean {
-    return printFields(shown)
-      .values()
+  sharesValue(source: Source): boolean {
+    return this.#printShown(source)
+      .all.values()
       .some((field) => this.#byField.has(field))
   }
 
-  /** Finds a creation with all shown fields and some of their values, which lacks a hidden one. */
-  findChangedCopy(source: Source, among: ReadonlySet<Creation>): Creation | undefined {
-    const own = withoutComputed(printFields(source.shown), source)
-    const sharing = new Set(own.flatMap(([, field]) => this.#byField.get(field) ?? []))
-    if (sharing.size === 0) return undefined
-    const stored: unknown = JSON.parse(source.stored.data!)
-    const shown: unknown = JSON.parse(source.shown)
-    return sharing
-      .intersection(among)
-      .values()
-      .filter((creation) => own.every(([name]) => this.#fields.get(creation)!.has(name)))
-      .find(
-        (creation) =>
-          source.hidden.some((name) => !this.#fields.get(creation)!.has(name)) ||
-          omitsHidden(stored, shown, this.#parse(creation)),
-      )
+  /** Finds a creation with all shown fields of a source and some of their values, which lacks a hidden one. */
+  findChangedCopy(
+    sources: ReadonlySet<Source>,
+    among: ReadonlySet<Creation>,
+  ): Pick<Candidate, 'source' | 'creation'> | undefined {
+    // Sources of one shape get the same answer for a value that they share, such as a status.
+    const triedByShape = new Map<string, Set<string>>()
+    for (const source of sources) {
+      const { own } = this.#printShown(source)
+      const shared = own.map(([, field]) => field).filter((field) => this.#byField.has(field))
+      if (shared.length === 0) continue
+      const names = own.map(([name]) => name)
+      const stored: unknown = JSON.parse(source.stored.data!)
+      const shown: unknown = JSON.parse(source.shown)
+      const shape = JSON.stringify([names, source.hidden]) + printHiddenParts(stored, shown)
+      const tried = triedByShape.getOrInsertComputed(shape, () => new Set())
+      const isChangedCopy = (creation: Creation): boolean => {
+        const fields = this.#fields.get(creation)!
+        if (!names.every((name) => fields.has(name))) return false
+        return (
+          source.hidden.some((name) => !fields.has(name)) ||
+          omitsHidden(stored, shown, this.#parse(creation))
+        )
+      }
+      const untried = shared.filter((field) => !tried.has(field))
+      const sharing = new Set(untried.flatMap((field) => this.#byField.get(field)!))
+      const creation = sharing.intersection(among).values().find(isChangedCopy)
+      if (creation) return { source, creation }
+      for (const field of untried) tried.add(field)
+    }
+    return undefined
+  }
+
+  /** Returns the pair as a candidate, or nothing if the creation does not resemble the source. */
+  #compare(source: Source, creation: Creation): Candidate[] {
+    const { all, own } = this.#printShown(source)
+    const fields = this.#fields.get(creation)!
+    const hasValues = own.every(([name, field]) => fields.get(name) === field)
+    const isNamesake = lastSegment(creation.path) === lastSegment(source.stored.path)
+    const hasId = isNamesake && own.every(([name]) => fields.has(name))
+    if (!hasValues && !hasId) return []
+    const hasMore = fields.keys().some((name) => !all.has(name))
+    // Any entry has all fields of one that shows none.
+    if (hasMore && own.length === 0) return []
+    const byValues = hasMore ? 'values and more fields' : 'values'
+    const match = hasId ? (hasValues ? 'id and values' : 'id') : byValues
+    const sharesValue = hasValues || own.some(([name, field]) => fields.get(name) === field)
+    return [{ source, creation, rank: MATCHES.indexOf(match), hasValues, sharesValue }]
+  }
+
+  /** Lists, for each field of a source, the creations that have its value. */
+  #listByValue(source: Source): Creation[][] {
+    return this.#printShown(source).own.map(([, field]) => this.#byField.get(field) ?? [])
+  }
+
+  #printShown(source: Source): ShownFields {
+    return this.#shown.getOrInsertComputed(source, () => {
+      const all = printFields(source.shown)
+      return { all, own: withoutComputed(all, source) }
+    })
   }
 
   #parse(creation: Creation): unknown {
     return this.#data.getOrInsertComputed(creation, ({ data }) => JSON.parse(data))
   }
+}
+
+function findShortest(lists: readonly (readonly Creation[])[]): readonly Creation[] {
+  return lists.reduce((a, b) => (b.length < a.length ? b : a), lists[0] ?? [])
 }
 
 /** Leaves out the fields that read filters add, which a move need not copy, unless they show no others. */
