@@ -1,5 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
-import { covers, depthOf, matches } from '../../core/path.ts'
+import { covers, depthOf } from '../../core/path.ts'
+import { Patterns } from '../../core/patterns.ts'
 import { restAfter, TURN_MS } from '../../core/time-slice.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { type FindFileSize, FolderUse, type Size } from './use.ts'
@@ -31,6 +32,13 @@ export interface FolderLimitParts {
   readonly failed: (folder: string, error: unknown) => void
 }
 
+interface GlobLimit {
+  readonly pattern: string
+  readonly limit: FolderLimit
+  /** Its place in the option. Of two globs that only overlap, the first applies. */
+  readonly order: number
+}
+
 interface Folder {
   readonly path: string
   readonly limit: FolderLimit
@@ -45,7 +53,8 @@ interface Folder {
 /** Knows which folders are full. It measures a folder at its first write, and then follows the commits. */
 export class FolderLimits {
   readonly parts: FolderLimitParts
-  readonly #limits: readonly (readonly [glob: string, limit: FolderLimit])[]
+  /** Indexed, since each write to a folder without a limit asks again. */
+  readonly #limits = new Patterns<GlobLimit>()
   #findFileSize: FindFileSize = () => undefined
   readonly #depths: readonly number[]
   readonly #folders = new Map<string, Folder>()
@@ -57,7 +66,8 @@ export class FolderLimits {
 
   constructor(limits: Readonly<Record<string, FolderLimit>>, parts: FolderLimitParts) {
     this.parts = parts
-    this.#limits = Object.entries(limits)
+    for (const [order, [pattern, limit]] of Object.entries(limits).entries())
+      this.#limits.add({ pattern, limit, order })
     this.#depths = [...new Set(Object.keys(limits).map(depthOf))]
     this.#unwatch = parts.store.watch((commit) => this.#follow(commit))
   }
@@ -119,12 +129,12 @@ export class FolderLimits {
 
   /** Begins to count a folder, if it has a limit. That of the narrowest glob applies. */
   #track(path: string): Folder | undefined {
-    let narrowest: readonly [string, FolderLimit] | undefined
-    for (const each of this.#limits)
-      if (matches(each[0], path) && (!narrowest || covers(narrowest[0], each[0]))) narrowest = each
+    let narrowest: GlobLimit | undefined
+    for (const each of this.#limits.matching(path).sort((a, b) => a.order - b.order))
+      if (!narrowest || covers(narrowest.pattern, each.pattern)) narrowest = each
     if (narrowest === undefined) return undefined
     if (this.#folders.size >= MAX_FOLDERS) this.#forgetSmallest()
-    const [, limit] = narrowest
+    const { limit } = narrowest
     const folder = { path, limit, use: this.#createUse(limit), measuredAtMs: Infinity }
     this.#folders.set(path, folder)
     this.#schedule(folder)
