@@ -43,6 +43,27 @@ test.each([1, -1])('write filters apply narrowest first, in any order (%d)', asy
   ])
 })
 
+test('each path gets its own filters, whichever path came before it', async () => {
+  const globs = ['a/*', '*/x', 'a/*/x', 'a/**', 'b/*', '*']
+  const mark = (glob: string) => ({ write: (_path: string, data: string[]) => [...data, glob] })
+  const { values } = await scene({
+    filters: Object.fromEntries(globs.map((glob) => [glob, mark(glob)])),
+  })
+  const expected = {
+    'a/1': ['a/*', 'a/**'],
+    'a/x': ['a/*', 'a/**', '*/x'],
+    'a/1/y': ['a/**'],
+    'a/1/x': ['a/*/x', 'a/**'],
+    'b/1': ['b/*'],
+    a: ['*'],
+  }
+  for (const earlier of Object.keys(expected))
+    for (const [path, applied] of Object.entries(expected)) {
+      await values.set(earlier, [])
+      expect((await values.set(path, [])).data).toEqual(applied)
+    }
+})
+
 test('readList filters apply narrowest first, and a wide one gets its entries in one list', async () => {
   const { values } = await scene({
     filters: {
