@@ -89,10 +89,11 @@ export class LiveTally extends Tally {
   }
 
   #readRow(fields: Fields): Row {
+    const amounts = this.readAmounts(fields)
     const groups: Group[] = []
     this.groups?.visit(fields, (group) => groups.push(group))
     // An array that has grown by `push` keeps room for 17 elements.
-    return { amounts: this.readAmounts(fields), groups: groups.slice() }
+    return { amounts, groups: groups.slice() }
   }
 
   #count(path: string, { amounts, groups }: Row, sign: 1 | -1): void {
