@@ -13,11 +13,11 @@ import { type Draft, jsonText } from './writes.ts'
 
 /** Gives a device the schemas of a model. */
 export function createSchemas(entries: Readonly<Record<string, Declared>>): DeviceSchemas {
+  const withSchemas = Object.entries(entries).filter(([, { schema }]) => schema)
+
   /** Of several schemas, the node picks the most specific. A device then has none. */
   function findDeclared(path: string): Declared | undefined {
-    const found = Object.entries(entries).filter(
-      ([glob, { schema }]) => schema && matches(glob, path),
-    )
+    const found = withSchemas.filter(([glob]) => matches(glob, path))
     return found.length === 1 ? found[0]![1] : undefined
   }
 
@@ -54,9 +54,9 @@ export function createSchemas(entries: Readonly<Record<string, Declared>>): Devi
         (draft) =>
           checked.test(draft.op) &&
           findDeclared(draft.path)?.check !== false &&
+          listIssues(draft).length > 0 &&
           // A later write of the batch builds on an earlier one, which the device's copy lacks.
-          (draft.op === 'push' || drafts.find(({ path }) => path === draft.path) === draft) &&
-          listIssues(draft).length > 0,
+          (draft.op === 'push' || drafts.find(({ path }) => path === draft.path) === draft),
       )
       if (suspects.length === 0) return undefined
       return async (find, getHidden) => {
