@@ -92,7 +92,9 @@ export function* partsIn(text: string): Generator<[string, string], void> {
 
 /** The JSON text of an object with these fields. */
 export function joinFields(fields: ReadonlyMap<string, string>): string {
-  return `{${Array.from(fields, ([name, value]) => `${JSON.stringify(name)}:${value}`).join()}}`
+  const parts: string[] = []
+  fields.forEach((value, name) => parts.push(`${JSON.stringify(name)}:${value}`))
+  return `{${parts.join()}}`
 }
 
 export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'

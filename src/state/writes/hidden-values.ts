@@ -20,6 +20,9 @@ interface Texts {
   readonly former: string | undefined
 }
 
+/** The fields of such texts, if all are objects. */
+type SplitTexts = Readonly<Record<keyof Texts, Map<string, string>>>
+
 export interface MaskedWrite {
   readonly path: string
   /** A patch can remove a hidden field, since it has to name it. */
@@ -50,15 +53,15 @@ export function restoreOmitted(entry: Texts, hidden: readonly string[]): string 
   const { stored, shown = stored, written } = entry
   const texts = { ...entry, shown }
   if (hidden.length === 0 || !areAll('object', texts)) return written!
-  const { names, pick } = split(texts)
-  const omitted = new Map<string, string>()
-  for (const name of names) {
-    const field = pick(name)
-    if (field.written !== undefined || !isHiddenName(hidden, name)) continue
+  const fields = split(texts)
+  const { size } = fields.written
+  for (const name of fields.stored.keys()) {
+    if (!isHiddenName(hidden, name) || fields.written.has(name)) continue
+    const field = pick(fields, name)
     const read = isSame(field.stored, field.shown) ? field.former : field.shown
-    if (read !== undefined) omitted.set(name, read)
+    if (read !== undefined) fields.written.set(name, read)
   }
-  return omitted.size > 0 ? joinFields(new Map([...fieldsIn(written!), ...omitted])) : written!
+  return fields.written.size > size ? joinFields(fields.written) : written!
 }
 
 /**
@@ -73,10 +76,10 @@ export function keepHidden(write: MaskedWrite, entry: Texts): string {
     const isPlain = written === stored || written === undefined || stored === undefined
     if ((write.isPatch && isPlain) || isSame(stored, shown)) return written
     if (areAll('object', texts)) {
-      const { names, pick } = split(texts)
+      const fields = split(texts)
       const kept = new Map<string, string>()
-      for (const name of names) {
-        const text = keep(pick(name), [...field, name])
+      for (const name of new Set([...fields.written.keys(), ...fields.stored.keys()])) {
+        const text = keep(pick(fields, name), [...field, name])
         if (text !== undefined) kept.set(name, text)
       }
       return joinFields(kept)
@@ -190,19 +193,22 @@ function readField(value: unknown, field: readonly string[]): unknown {
   )
 }
 
-function split(texts: Texts) {
+function split(texts: Texts): SplitTexts {
   const stored = fieldsIn(texts.stored!)
-  const shown = fieldsIn(texts.shown!)
-  const written = fieldsIn(texts.written!)
-  const former = texts.former === texts.stored ? stored : fieldsIn(texts.former!)
   return {
-    names: new Set([...written.keys(), ...stored.keys()]),
-    pick: (name: string): Texts => ({
-      stored: stored.get(name),
-      shown: shown.get(name),
-      written: written.get(name),
-      former: former.get(name),
-    }),
+    stored,
+    shown: texts.shown === texts.stored ? stored : fieldsIn(texts.shown!),
+    written: fieldsIn(texts.written!),
+    former: texts.former === texts.stored ? stored : fieldsIn(texts.former!),
+  }
+}
+
+function pick({ stored, shown, written, former }: SplitTexts, name: string): Texts {
+  return {
+    stored: stored.get(name),
+    shown: shown.get(name),
+    written: written.get(name),
+    former: former.get(name),
   }
 }
 
