@@ -9,7 +9,11 @@ const SOAK = 'test/**/*.soak.test.ts'
 /** Each tier runs these, with more seeds than the one before. */
 const SEEDS = 'test/**/*.seeds.test.ts'
 
-const SETUP_FILES = ['./test/support/properties.ts', './test/support/shared-globals.ts']
+const SETUP_FILES = [
+  './test/support/properties.ts',
+  './test/support/shared-globals.ts',
+  './test/support/partial-tables.ts',
+]
 
 const GLOBAL_SETUP = [
   './scripts/programs.js',

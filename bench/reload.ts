@@ -22,7 +22,7 @@ const PHONE = fileURLToPath(new URL('lib/phone.js', import.meta.url))
 const READS = [
   { name: 'a page by name, offline', read: 'page', isOnline: false },
   { name: 'the same, online under a row-level permission', read: 'page', isOnline: true },
-  { name: 'a count, which waits for the load', read: 'count', isOnline: false },
+  { name: 'a count, which loads its glob', read: 'count', isOnline: false },
   { name: 'a text search', read: 'search', isOnline: false },
 ]
 

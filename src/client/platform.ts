@@ -124,6 +124,16 @@ export interface Platform {
     importer: () => Promise<Module>,
     name: keyof Module,
   ) => Promise<Module>
+  /** Only tests and the simulator set this. */
+  readonly probe?: LoadProbe
+}
+
+/** Checks how a device loads its entries on demand. */
+export interface LoadProbe {
+  /** Replaces the size, in characters, from which a start leaves the entries on the disk. */
+  readonly partialFrom?: number | undefined
+  /** Called at each use of a path or glob that was not loaded. It would otherwise look like a missing entry. */
+  readonly onUnloaded: (pattern: string) => void
 }
 
 export function isReactNative({ navigator }: Globals): boolean {

@@ -116,6 +116,7 @@ function isEntry(path: string): boolean {
     path === 'test/support/install.ts' || // named in vitest.config.ts
     path === 'test/support/linked-tmpdir.ts' || // named in vitest.config.ts
     path === 'test/support/memory-disk.ts' || // named in vitest.config.ts
+    path === 'test/support/partial-tables.ts' || // named in vitest.config.ts
     path === 'test/support/reporter.ts' || // named in vitest.config.ts
     path === 'test/support/shared-globals.ts' || // named in vitest.config.ts
     path.endsWith('.test.ts')

@@ -75,6 +75,12 @@ export class Browser {
       },
       randomHex: (length) => Array.from({ length }, () => random.below(16).toString(16)).join(''),
       fetch,
+      probe: {
+        // Even the smallest storage leaves its entries on the disk.
+        partialFrom: 0,
+        onUnloaded: (pattern) =>
+          world.fail('loaded', `${tab.name} uses '${pattern}' before it has loaded it`),
+      },
       // Simulated time stands still while the real file is read.
       load: (importer) =>
         new Promise((resolve) =>

@@ -1,14 +1,29 @@
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
-import { type Engine, type TableName, TABLES } from '../../../src/client/offline/storage/engine.ts'
+import {
+  type Engine,
+  type Table,
+  type TableName,
+  TABLES,
+} from '../../../src/client/offline/storage/engine.ts'
 import type { CopyRow, OutboxRow } from '../../../src/client/offline/storage/schema.ts'
+import { tokenOf } from '../../features/files/scene.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { LastingEngine } from './lasting.ts'
 import { NOWHERE } from './tablet.ts'
 
 export const ARTICLES = 600
+/** Fewer than the blocks that have the articles. */
+export const FEW_BLOCKS = 250
 export const KEPT = 'articles/*'
+
+export const ADA = { token: tokenOf('ada') }
+/** The options of a node at which Ada may read the articles. */
+export const reading = async (grant: object) => ({
+  tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths: [KEPT], ...grant }] }),
+})
 
 export function article(n: number) {
   const parts = [{ sku: n % 97 }, { sku: n % 89 }]
@@ -22,6 +37,56 @@ export async function stockedNode(options = {}) {
     Array.from({ length: ARTICLES }, (_, n) => node.state.set(`articles/${n}`, article(n))),
   )
   return node
+}
+
+/** What one tab reads of the blocks of entries. */
+class BlockReads {
+  count = 0
+  /** While this is set, each read of a block fails with it. */
+  error: Error | undefined
+  #resumed: PromiseWithResolvers<void> | undefined
+  #stalled = Promise.withResolvers<void>()
+
+  /** Holds back the result of each transaction that reads a block. Resolves at the first one. */
+  stall(): Promise<void> {
+    this.#resumed = Promise.withResolvers()
+    onTestFinished(() => this.resume())
+    return this.#stalled.promise
+  }
+
+  resume(): void {
+    this.#resumed?.resolve()
+    this.#resumed = undefined
+  }
+
+  wrap(engine: Engine): Engine {
+    const read: Engine['read'] = async (names, run) => {
+      const before = this.count
+      const result = await engine.read(names, (tables) =>
+        run(names.includes('copies') ? { ...tables, copies: this.#count(tables.copies) } : tables),
+      )
+      if (this.#resumed && this.count > before) {
+        this.#stalled.resolve()
+        await this.#resumed.promise
+      }
+      return result
+    }
+    return { lasts: true, close() {}, change: (...given) => engine.change(...given), read }
+  }
+
+  #count(table: Table): Table {
+    const note = (rows: unknown[]) => {
+      const { length } = rows.filter((row) => 'lines' in Object(row))
+      if (length > 0 && this.error) throw this.error
+      this.count += length
+      return rows
+    }
+    return {
+      ...table,
+      get: async (key) => note([await table.get(key)])[0],
+      all: async () => note(await table.all()),
+    }
+  }
 }
 
 /** A browser whose tabs, of any release, share one storage. */
@@ -51,28 +116,10 @@ export function browserOn(
     await tab.close()
   }
 
-  /** Opens a tab whose load stands still after its first transaction, until `resume` is called. */
-  async function loading(url = NOWHERE) {
-    let [resume, stalled] = [() => {}, () => {}]
-    const resumed = new Promise<void>((resolve) => (resume = resolve))
-    const isStalled = new Promise<void>((resolve) => (stalled = resolve))
-    let reads = 0
-    const tab = open(url, current, {
-      lasts: true,
-      close() {},
-      change: (...given) => engine.change(...given),
-      async read(names, run) {
-        const result = await engine.read(names, run)
-        if (names.includes('copies') && ++reads === 2) {
-          stalled()
-          await resumed
-        }
-        return result
-      },
-    })
-    onTestFinished(resume)
-    await isStalled
-    return { tab, resume }
+  /** Opens a tab whose reads of blocks can be counted, stalled and made to fail. */
+  function observed(url = NOWHERE) {
+    const blocks = new BlockReads()
+    return { tab: open(url, current, blocks.wrap(engine)), blocks }
   }
   const acknowledgeAll = () =>
     engine.change(['outbox'], async ({ outbox }) => {
@@ -90,5 +137,5 @@ export function browserOn(
         for (const row of stored[at]!) tables[name].put(row as object)
     })
   }
-  return { acknowledgeAll, copyTo, engine, offline, open, rows, indexed, stockUp, loading }
+  return { acknowledgeAll, copyTo, engine, offline, open, rows, indexed, stockUp, observed }
 }

@@ -20,7 +20,6 @@ test("seals and indexes are evicted before files and entries, and other users' b
   const restore = () => undefined
   quota.activeUser = {
     stored: ada,
-    loaded: Promise.resolve(),
     files: {
       settled: async () => {},
       evicted: async () => void steps.push('ada fetches less'),

@@ -131,13 +131,16 @@ test('two tabs with files fetch each file once, and both count it', async () => 
   expect(downloads.sort()).toEqual(['done', 'next', 'open'])
 })
 
-test('no file counts as missing during the load if no list has files', async () => {
+test('no file counts as missing at a start if no list has files', async () => {
   const node = await stockedNode()
   await stored(node, 'articles/1')
   const browser = browserOn(undefined, { keep: [{ glob: KEPT, files: false }] })
   await browser.stockUp(node.url)
-  const { tab } = await browser.loading()
-  expect(tab.sync.state).toMatchObject({ complete: true, files: { missing: 0 } })
+  const { sync } = browser.open()
+  const missing = new Set<number>()
+  sync.subscribe(({ files }) => missing.add(files.missing))
+  await expect.poll(() => sync.state).toMatchObject({ ready: true, complete: true })
+  expect([...missing]).toEqual([0])
 })
 
 test.each(['false', 0, null, ['photo']])('files: %j is refused', async (files) => {

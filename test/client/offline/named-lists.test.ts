@@ -5,8 +5,7 @@ import { tokenFileWith } from '../../features/users/fleet.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
-import { browserOn, KEPT, stockedNode } from './catalogue.ts'
-import { isEarly } from './early-answers.ts'
+import { browserOn, FEW_BLOCKS, KEPT, stockedNode } from './catalogue.ts'
 import { Quota } from './quota.ts'
 import { dataOf, lineTo, NOWHERE, tablet } from './tablet.ts'
 
@@ -119,14 +118,12 @@ test('a declared index serves the first reload, also for a narrower glob and sev
   await first.sync.caughtUp()
   expect(await browser.indexed()).toEqual(['name', 'code'])
   await first.close()
-  const { tab, resume } = await browser.loading()
+  const { tab, blocks } = browser.observed()
   const options = { orderBy: 'name:asc,code:desc', limit: 3 }
   const page = tab.list(KEPT, options)
-  expect(await isEarly(page)).toBe(true)
   expect((await page).map(({ index }) => index)).toEqual(['400', '0', '343'])
-  const released = tab.sync.release('all')
-  resume()
-  await released
+  expect(blocks.count).toBeLessThan(FEW_BLOCKS)
+  await tab.sync.release('all')
   expect(namesIn(tab)).toEqual([])
 })
 

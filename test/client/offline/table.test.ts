@@ -3,6 +3,7 @@ import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Eviction } from '../../../src/client/offline/replica/eviction.ts'
 import { KeptTrees } from '../../../src/client/offline/replica/kept-trees.ts'
+import { Loaded } from '../../../src/client/offline/replica/loaded.ts'
 import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
 import { Selector } from '../../../src/client/offline/replica/selector.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
@@ -22,6 +23,19 @@ const pathsIn = (table: EntryTable) =>
     .matching('**')
     .map(({ path }) => path)
     .sort()
+
+test('a partial table reports each use of a path or glob that it has not loaded', () => {
+  const reported: string[] = []
+  const table = new EntryTable(system.nowMs, (pattern) => reported.push(pattern))
+  for (const path of ['a/read', 'a/forgotten']) put(table, path)
+  table.loaded = new Loaded()
+  table.loaded.globs.push('b/*')
+  table.set('a/forgotten', undefined)
+  for (const path of ['a/read', 'a/forgotten', 'a/1', 'b/1']) table.get(path)
+  for (const path of ['a/2', 'b/2']) put(table, path)
+  for (const glob of ['a/*', 'b/*', '*/*']) table.matching(glob)
+  expect(reported).toEqual(['a/1', 'a/2', 'a/*', '*/*'])
+})
 
 const refused = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 const held = { updated: 0n, data: { n: 0.1 } }
@@ -154,14 +168,14 @@ test('the hash tree of a synced glob follows the table from one comparison to th
   const table = new EntryTable(system.nowMs)
   const [trees, selector] = [new KeptTrees(system, table), new Selector('a/*', table)]
   for (const path of ['a/changed', 'a/deleted', 'a/forgotten', 'a/same']) put(table, path)
-  const tree = await trees.of(selector)
+  const { tree } = await trees.of(selector)
   const before = tree.sums('')
   for (const path of ['a/changed', 'a/new', 'b/other']) put(table, path, 6)
   table.set('a/deleted', deletion('a/deleted', 7n, 'n', 0))
   table.set('a/forgotten', undefined)
   expect(tree.sums('')).toEqual(before)
-  expect((await trees.of(selector)).paths('').sort()).toEqual(['a/changed', 'a/new', 'a/same'])
-  expect(tree.sums('')).toEqual((await new KeptTrees(system, table).of(selector)).sums(''))
+  expect((await trees.of(selector)).tree.paths('').sort()).toEqual(['a/changed', 'a/new', 'a/same'])
+  expect(tree.sums('')).toEqual((await new KeptTrees(system, table).of(selector)).tree.sums(''))
 })
 
 describe('tabs on one storage', () => {

@@ -9,7 +9,6 @@ import { LocalStore } from '../../../src/store/local.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
 import { browserOn, KEPT } from '../../client/offline/catalogue.ts'
-import { isEarly } from '../../client/offline/early-answers.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { releasedBuild, releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
@@ -145,16 +144,17 @@ test('the indexes that a node and a device of 0.9.0 have stored agree with a sca
   onTestFinished(() => rebuild.mockRestore())
   const node = await runningNode(options)
   await expect.poll(() => node.status().indexes[0]!.state).toBe('checking')
-  const loading = await browser.loading()
+  const blockCount = (await browser.rows()).filter((row) => 'lines' in row).length
   const onDevice = []
-  let early = 0
+  let byIndex = 0
   for (const [at, query] of queries.entries()) {
     const found = await node.state.list(KEPT, query)
     expect([found.source, pathsOf(found)], JSON.stringify(query)).toEqual(['index', answers[at]])
-    onDevice.push(loading.tab.list(KEPT, query))
-    if (await isEarly(onDevice[at]!)) early++
+    const { tab, blocks } = browser.observed()
+    onDevice.push(await tab.list(KEPT, query))
+    if (blocks.count < blockCount) byIndex++
+    await tab.close()
   }
-  loading.resume()
-  expect((await Promise.all(onDevice)).map(pathsOf)).toEqual(answers)
-  expect(early).toBeGreaterThan(0)
+  expect(onDevice.map(pathsOf)).toEqual(answers)
+  expect(byIndex).toBeGreaterThan(0)
 })

@@ -24,6 +24,11 @@ export class Eviction {
     this.#dueAtCharacters = this.#maxCharacters = maxCharacters
   }
 
+  /** True if a partial table must be loaded for an eviction, since its disk has so many entries that are not kept. */
+  isDueOnDisk(unkeptCharacters: number): boolean {
+    return unkeptCharacters > this.#maxCharacters
+  }
+
   /** @param inUse the paths, globs and queries that this client keeps or watches */
   run(inUse: ReadonlySet<string>, isUnsent: (path: string) => boolean): void {
     const table = this.#table
@@ -38,7 +43,7 @@ export class Eviction {
     const worth = ({ conditions, last }: Coverage) => Number(conditions.length === 0 && !last)
     idle.sort((a, b) => worth(a) - worth(b) || a.atMs - b.atMs)
     for (const { target } of idle.slice(0, -MAX_COVERAGES)) table.setCoverage(target, undefined)
-    if (table.characters <= this.#dueAtCharacters) return
+    if (table.loaded || table.characters <= this.#dueAtCharacters) return
     const recent = idle.filter(({ pinnedAtMs }) => nowMs - pinnedAtMs < PIN_MS)
     const targets = [...inUse, ...recent.map(({ target }) => target)]
     const pinned = new Set(targets.flatMap((target) => this.#versionsOf(target)))

@@ -19,7 +19,7 @@ export const FIELD_HIDDEN = 'SKERRY_FIELD_HIDDEN'
 interface Known {
   /** The paths and globs that the token may read. */
   readonly rights: readonly string[]
-  get(path: string): Version | undefined
+  peek(path: string): Version | undefined
 }
 
 /** The path, glob or query of a read. It selects among a device's versions by the node's own query code. */
@@ -127,7 +127,7 @@ export class Selector {
 /** Restores a long number in `after` that `JSON.parse` has rounded, as a node does. */
 function withExactCursor(query: Query, known: Known): Query {
   const { after } = query.options
-  const version = after && hasLongKey(after) ? known.get(after.path) : undefined
+  const version = after && hasLongKey(after) ? known.peek(after.path) : undefined
   if (!version?.data) return query
   return new Query({ ...query.options, after: exactCursor(query, fieldsOf(version)) }, refuse)
 }

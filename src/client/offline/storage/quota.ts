@@ -26,8 +26,6 @@ export interface Evictable {
 /** The signed-in user, whose session must be notified of evictions, or it would fill the storage again. */
 export interface ActiveUser {
   readonly stored: Evictable
-  /** Resolves once the entries are in memory. An eviction before that would lose them. */
-  readonly loaded: Promise<void>
   readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; restore(): void }
   readonly entries: { evict(): Promise<boolean>; restore(): void }
   readonly setAside?: { evict(): Promise<boolean> }
@@ -115,7 +113,6 @@ export class Quota {
   async #evict(tries: number): Promise<boolean> {
     const active = this.activeUser
     const others = this.#allUsers().filter((each) => each !== active?.stored)
-    await active?.loaded
     await active?.files.settled()
     const steps = [
       ...this.#allUsers().map((user) => () => user.evictSeals()),

@@ -2,8 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { run } from '../../../cli/in-process.ts'
-import { article, ARTICLES, browserOn } from '../../../client/offline/catalogue.ts'
-import { ADA, reading, untilGreeted } from '../../../client/offline/early-answers.ts'
+import { ADA, article, ARTICLES, browserOn, reading } from '../../../client/offline/catalogue.ts'
 import { Quota } from '../../../client/offline/quota.ts'
 import { KEY } from '../../../client/offline/sealed.ts'
 import { dataOf, tablet } from '../../../client/offline/tablet.ts'
@@ -328,7 +327,7 @@ describe.each([
   })
 })
 
-test('entries that an outdated token file hides are set aside while a large storage loads', async () => {
+test('entries that an outdated token file hides are set aside from a partial table', async () => {
   const node = await LoneNode.open(await reading({}))
   await Promise.all(
     Array.from({ length: ARTICLES }, (_, n) => node.state.set(`articles/${n}`, article(n))),
@@ -336,8 +335,6 @@ test('entries that an outdated token file hides are set aside while a large stor
   const browser = browserOn(undefined, ADA)
   await browser.stockUp(node.url)
   await node.startEmpty(await reading({ paths: keep }))
-  const { tab, resume } = await browser.loading(node.url)
-  await untilGreeted(tab)
-  resume()
+  const tab = browser.open(node.url)
   await expect.poll(() => tab.sync.state.setAside).toBe(ARTICLES)
 })

@@ -1,35 +1,46 @@
 import { expect, test, vi } from 'vitest'
+import type { ClientError } from '../../../src/client.ts'
 import { toText } from '../../../src/client/offline/storage/text.ts'
+import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { tokenOf } from '../../features/files/scene.ts'
+import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { article, browserOn, KEPT, stockedNode } from './catalogue.ts'
-import { released, ADA, isEarly, reading, untilGreeted } from './early-answers.ts'
+import { ADA, article, browserOn, FEW_BLOCKS, KEPT, reading, stockedNode } from './catalogue.ts'
 import { loadFrozen } from './frozen.ts'
 
-test('under a row-level permission, a loading tab answers early, and drops revoked entries when it syncs', async () => {
+test('under a row-level permission, a start reads few blocks, and drops revoked entries when it syncs', async () => {
   const browser = browserOn(undefined, ADA)
-  const node = await stockedNode(await reading({ where: { left: 9 } }))
+  const node = await stockedNode(await reading({ paths: [KEPT, 'notes/*'], where: { left: 9 } }))
+  await node.state.set('notes/1', { left: 9 })
   await browser.stockUp(node.url)
-  await node.state.patch('articles/1', { left: 0 })
-  const { tab, resume } = await browser.loading(node.url)
-  await expect.poll(() => tab.sync.state.rights).toBeDefined()
-  // The greeting reaches the storage after the sync state, and an answer of the node takes longer than that.
-  await fetch(`${node.url}/readyz`, { method: 'HEAD' })
-  expect(await isEarly(tab.get('articles/2'))).toBe(true)
-  const revoked = tab.watch('articles/1')
-  resume()
+  const reader = browser.open(node.url)
+  await reader.get('notes/1')
+  await reader.close()
+  for (const path of ['articles/1', 'notes/1']) await node.state.patch(path, { left: 0 })
+  const { tab, blocks } = browser.observed(node.url)
   await tab.sync.caughtUp()
-  expect([revoked.value, await tab.get('articles/1')]).toEqual([null, null])
+  expect(blocks.count).toBeLessThan(FEW_BLOCKS)
+  expect(await tab.get('articles/1')).toBeNull()
+  await tab.close()
+  expect(toText(await browser.rows())).not.toMatch(/(articles|notes)\/1\\"/)
 })
 
-test('a greeting with narrower permissions ends the early answers', async () => {
+test('after a greeting with narrower permissions, no read finds a forbidden entry', async () => {
   const browser = browserOn(undefined, ADA)
   await browser.stockUp((await stockedNode(await reading({}))).url)
   const node = await runningNode(await reading({ paths: ['articles/2'] }))
-  await untilGreeted((await browser.loading(node.url)).tab)
+  const { tab, blocks } = browser.observed(node.url)
+  expect(await tab.get('articles/1')).toMatchObject({ data: article(1) })
+  await blocks.stall()
+  const read = tab.get('articles/1').catch(({ code }: ClientError) => code)
+  const watch = tab.watch('articles/1')
+  await turnEnd()
+  expect(watch.value).toBeUndefined()
+  blocks.resume()
+  expect(await read).toBe('SKERRY_FORBIDDEN')
 })
 
-test('a change of user during the load empties the watches and the refused writes at once', async () => {
+test('a change of user during a load empties the watches and the refused writes at once', async () => {
   let { token } = ADA
   const browser = browserOn(undefined, { token: () => token })
   const { url } = await stockedNode(await reading({}))
@@ -37,10 +48,13 @@ test('a change of user during the load empties the watches and the refused write
   const before = browser.open(url)
   await before.set('notes/1', 'private').catch(String)
   await before.close()
-  const { tab } = await browser.loading()
+  const { tab, blocks } = browser.observed()
   const watch = tab.watch('articles/1')
   const shown = () => [watch.value?.data, tab.sync.state.refused.length]
   await expect.poll(shown).toEqual([article(1), 1])
+  const stalled = blocks.stall()
+  tab.count(KEPT).catch(String)
+  await stalled
   token = tokenOf('bob')
   await expect.poll(shown).toEqual([undefined, 0])
 })
@@ -51,12 +65,13 @@ test('a load that ends after a change of user shows nothing of the last one', as
   const node = await runningNode(await reading({}))
   await node.state.set('articles/1', 'private')
   await browser.stockUp(node.url)
-  const { tab, resume } = await browser.loading()
+  const { tab, blocks } = browser.observed()
   const seen: unknown[] = []
   tab.watch('articles/1', (entry) => entry && seen.push(entry.data))
+  await blocks.stall()
   token.mockClear().mockReturnValue(tokenOf('bob'))
   await expect.poll(() => token).toHaveBeenCalled()
-  resume()
+  blocks.resume()
   await tab.set('articles/1', 'mine')
   await expect.poll(() => seen).toEqual(['mine'])
 })
@@ -64,7 +79,7 @@ test('a load that ends after a change of user shows nothing of the last one', as
 test('a tab of 0.9.0 erases the stored indexes', async () => {
   const [node, browser] = [await stockedNode(), browserOn()]
   await browser.stockUp(node.url, 'code')
-  const old = browser.open(node.url, released)
+  const old = browser.open(node.url, await releasedClient('c1dcbf44'))
   await old.sync.caughtUp()
   await old.erase()
   expect(await browser.rows()).toEqual([])
@@ -97,11 +112,11 @@ test('the stored indexes keep no value of an entry that is deleted, changed or f
   await node.state.set('articles/5', { code: 'new' })
   await browser.stockUp(node.url, 'code')
   expect((await stored()).match(/"(c0|c5|new)",/g)).toEqual(['"new",', '"new",'])
-  const { tab, resume } = await browser.loading(
-    (await runningNode(await reading({ paths: ['notes/*'] }))).url,
-  )
-  await untilGreeted(tab)
-  resume()
-  await tab.close()
+  const narrow = await runningNode(await reading({ paths: ['notes/*'] }))
+  const { tab, blocks } = browser.observed(narrow.url)
+  await blocks.stall()
+  const closing = tab.close()
+  blocks.resume()
+  await closing
   expect(await stored()).not.toContain('articles/')
 })

@@ -2,14 +2,15 @@ import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
 import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
-import { turnEnd } from '../../../src/runtime/event-loop.ts'
+import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { article, ARTICLES, browserOn, KEPT, stockedNode } from './catalogue.ts'
+import { article, ARTICLES, browserOn, FEW_BLOCKS, KEPT, stockedNode } from './catalogue.ts'
 import { Quota } from './quota.ts'
 import { sqlDatabase } from './sql-database.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
-import { released, ADA, reading, isEarly, untilGreeted } from './early-answers.ts'
 import { LastingEngine } from './lasting.ts'
+
+const released = await releasedClient('c1dcbf44')
 
 const byCode = (code: string) => ({ where: { code } })
 const idsOf = (entries: readonly current.Entry[] = []) => entries.map(({ index }) => index)
@@ -17,13 +18,12 @@ const idsOf = (entries: readonly current.Entry[] = []) => entries.map(({ index }
 test.each([
   ['memory', async () => new LastingEngine()],
   ['SQLite', () => current.sqliteStorage(sqlDatabase(':memory:'))('till')],
-])('a till in %s finds, shows and sells articles before it has loaded them', async (_, engine) => {
+])('a till in %s finds, shows and sells articles without loading the others', async (_, engine) => {
   const [node, browser] = [await stockedNode(), browserOn(await engine())]
   await browser.stockUp(node.url, 'code', 'name')
-  const { tab, resume } = await browser.loading(node.url)
-  expect(tab.sync.state).toMatchObject({ ready: true, complete: true, online: false })
-  expect(tab.sync.state.files.missing).toBe(0)
+  const { tab, blocks } = browser.observed()
   expect(dataOf(await tab.list(KEPT, byCode('c7')))).toEqual({ 7: article(7) })
+  expect(tab.sync.state).toMatchObject({ ready: true, complete: true, files: { missing: 0 } })
   expect(idsOf(await tab.list(KEPT, byCode('unknown')))).toEqual([])
   expect(idsOf(await tab.list(KEPT, { orderBy: 'name', limit: 3 }))).toEqual(['0', '400', '343'])
   const watch = tab.watch(KEPT, byCode('c7'))
@@ -32,42 +32,41 @@ test.each([
   expect(watch.value).toMatchObject([{ data: { left: 8 }, pending: true }])
   const outbox = await browser.engine.read(['outbox'], (tables) => tables.outbox.all())
   expect(outbox).toMatchObject([{ kind: 'add' }, { kind: 'set' }])
-  const all = tab.list(KEPT)
-  resume()
-  expect(await all).toHaveLength(ARTICLES)
-  await tab.sync.caughtUp()
+  await browser.open(node.url).sync.caughtUp()
+  await expect.poll(() => watch.value![0]!.pending).toBeUndefined()
   expect([await node.state.get('articles/7'), ...watch.value!]).toMatchObject(
     Array(2).fill({ data: { left: 8 } }),
   )
+  expect(blocks.count).toBeLessThan(20)
+  expect(await tab.list(KEPT)).toHaveLength(ARTICLES)
 })
 
-test('a write during the load wins over a saved version that is dated later than the clock', async () => {
+test('the first write of a start wins over a saved version that is dated later than the clock', async () => {
   const [node, browser] = [await stockedNode(), browserOn()]
   vi.setSystemTime(Date.now() + 50_000)
   await node.state.set('articles/1', 'ahead').finally(() => vi.useRealTimers())
   await browser.stockUp(node.url)
-  const { tab } = await browser.loading()
+  const tab = browser.open()
   await tab.set('articles/1', 'mine')
   expect(await tab.get('articles/1')).toMatchObject({ data: 'mine' })
 })
 
-test('early answers are migrated, and searches and lookups by a migrated field wait for the load', async () => {
+test('answers by a stored index are migrated, and searches and lookups by a migrated field load their glob', async () => {
   const [node, before] = [await stockedNode(), browserOn()]
   await before.stockUp(node.url, 'code', 'title', '$created')
   const migrations = { [KEPT]: [{ from: 'name', to: 'title' }] }
-  const { tab, resume } = await browserOn(before.engine, {
+  const { tab, blocks } = browserOn(before.engine, {
     migrations,
     offline: before.offline,
-  }).loading()
+  }).observed()
   expect(dataOf(await tab.list(KEPT, byCode('c1')))).toMatchObject({ 1: { title: 'name 7' } })
+  expect(blocks.count).toBe(1)
   const found = [
     tab.list(KEPT, { where: { title: 'name 7' }, orderBy: 'code' }),
     tab.list(KEPT, { search: { text: 'c5', fields: ['code'] }, limit: 1 }),
   ]
   const watch = tab.watch(KEPT, { where: { title: 'name 7' } })
-  await turnEnd()
-  expect(watch.value).toBeUndefined()
-  resume()
+  await expect.poll(() => idsOf(watch.value).sort()).toEqual(['1', '401'])
   expect((await Promise.all(found)).map((list) => idsOf(list))).toEqual([['1', '401'], ['5']])
 })
 
@@ -96,48 +95,50 @@ test.each([
   ['the first sync', 2],
   ['a later sync', 2],
   ['a later sync', 0],
-])('files that %s refers to count as missing during the load, and then %d', async (when, left) => {
-  const [node, browser] = [await stockedNode(), browserOn()]
-  if (when === 'a later sync') await browser.stockUp(node.url)
-  for (const n of ['1', '2'])
-    await node.state.set(`articles/${n}`, { photo: { $file: n.repeat(64), size: 1 } })
-  await browser.stockUp(node.url)
-  if (left === 0) {
-    for (const n of ['1', '2']) await node.state.delete(`articles/${n}`)
+])(
+  'files that %s refers to count as missing at a start, and then %d, without a load',
+  async (when, left) => {
+    const [node, browser] = [await stockedNode(), browserOn()]
+    if (when === 'a later sync') await browser.stockUp(node.url)
+    for (const n of ['1', '2'])
+      await node.state.set(`articles/${n}`, { photo: { $file: n.repeat(64), size: 1 } })
     await browser.stockUp(node.url)
-  }
-  const { tab, resume } = await browser.loading()
-  expect(tab.sync.state).toMatchObject({ complete: true, files: { missing: 1 } })
-  resume()
-  await expect.poll(() => tab.sync.state.files.missing).toBe(left)
-})
+    if (left === 0) {
+      for (const n of ['1', '2']) await node.state.delete(`articles/${n}`)
+      await browser.stockUp(node.url)
+    }
+    const { tab, blocks } = browser.observed()
+    const missing: number[] = []
+    tab.sync.subscribe(({ ready, files }) => ready && missing.push(files.missing))
+    await expect.poll(() => missing.at(-1)).toBe(left)
+    if (left > 0) expect(missing).not.toContain(0)
+    expect(blocks.count).toBe(0)
+  },
+)
 
-test('a sale on a full device waits for the load, and then displaces only the stored indexes', async () => {
+test('a sale on a full device displaces only the stored indexes', async () => {
   const [node, quota] = [await stockedNode(), new Quota(Infinity)]
   const browser = browserOn(await quota.storage('till'))
   await browser.stockUp(node.url, 'code')
-  const { tab, resume } = await browser.loading()
+  const tab = browser.open()
+  await tab.get('articles/1')
   quota.bytes = quota.used
-  const sale = tab.push('sales/*', 1)
-  expect(await isEarly(sale)).toBe(false)
-  resume()
-  await sale
+  await tab.push('sales/*', 1)
   expect([await browser.indexed(), tab.sync.state.noRoomFor]).toEqual([[], []])
   expect(await browser.open().list(KEPT)).toHaveLength(ARTICLES)
 })
 
-test('a tab of 0.9.0 lists, sells and erases beside one that loads', async () => {
+test('a tab of 0.9.0 lists, sells and erases beside one with a partial table', async () => {
   const [node, browser] = [await stockedNode(), browserOn()]
   await browser.stockUp(node.url, 'code')
-  const { tab, resume } = await browser.loading()
+  const tab = browser.open()
+  await tab.get('articles/1')
   expect(await browser.open(NOWHERE, released).list(KEPT)).toHaveLength(ARTICLES)
   const old = browser.open(node.url, released)
   await old.patch('articles/3', { code: 'moved' })
   await old.sync.caughtUp()
-  const found = Promise.all([tab.list(KEPT), tab.list(KEPT, byCode('moved'))])
-  await turnEnd()
-  resume()
-  expect((await found).map(({ length }) => length)).toEqual([ARTICLES, 1])
+  expect(await tab.list(KEPT, byCode('moved'))).toHaveLength(1)
+  expect(await tab.list(KEPT)).toHaveLength(ARTICLES)
   await browser.stockUp(node.url, 'code')
   expect(idsOf(await browser.open().list(KEPT, byCode('moved')))).toEqual(['3'])
   await old.erase()
@@ -225,24 +226,21 @@ const query = fc.record({
   after: fc.option(fc.nat(ARTICLES - 1), { nil: undefined, freq: 2 }),
 })
 
-test('an answer during the load equals the one after it', async () => {
-  const [node, narrow] = [
-    await stockedNode(await reading({})),
-    await runningNode(await reading({ paths: ['notes/*'] })),
-  ]
-  const first = browserOn(undefined, ADA)
+test('an answer of a partial table equals that of the whole one', async () => {
+  const node = await stockedNode()
+  const first = browserOn()
   await first.stockUp(node.url, 'code', 'name', 'parts.sku', '$created')
   const reader = first.open()
   const entries = await reader.list(KEPT)
   await reader.close()
-  const counts = { early: 0, all: 0 }
+  const counts = { byIndex: 0, all: 0 }
   const scene = fc.record({
     ...{ saved: writes, acknowledged: writes, pending: writes },
-    event: fc.constantFrom('', '', '', '', 'narrowed', 'older tab before', 'older tab meanwhile'),
-    reads: fc.array(fc.oneof(path, query, query, query), { minLength: 25, maxLength: 25 }),
+    event: fc.constantFrom('', '', 'older tab before', 'older tab meanwhile'),
+    reads: fc.array(fc.oneof(path, query, query, query), { minLength: 8, maxLength: 8 }),
   })
   const property = fc.property(scene, async ({ saved, acknowledged, pending, event, reads }) => {
-    const browser = browserOn(undefined, { ...ADA, offline: first.offline })
+    const browser = browserOn(undefined, { offline: first.offline })
     await first.copyTo(browser.engine)
     const write = async (tab: current.Client, some: typeof saved) => {
       for (const { op, path, data } of some)
@@ -263,11 +261,9 @@ test('an answer during the load equals the one after it', async () => {
     await acknowledge(saved)
     await acknowledge([...acknowledged, { op: 'set', path: 'sales/1', data: {} }])
     if (event === 'older tab before') await saveByOlderTab()
-    const { tab, resume } = await browser.loading(event === 'narrowed' ? narrow.url : NOWHERE)
-    if (event === 'narrowed') await untilGreeted(tab)
-    else if (event !== 'older tab before') await write(tab, pending)
-    if (event === 'older tab meanwhile') await saveByOlderTab()
-    const ask = (read: (typeof reads)[number]) =>
+    const whole = browser.open()
+    if (event !== 'older tab meanwhile') await write(whole, pending)
+    const ask = (tab: current.Client, read: (typeof reads)[number]) =>
       (typeof read === 'string'
         ? tab.list(read)
         : tab.list(KEPT, { ...read, after: entries[read.after ?? -1] } as never)
@@ -275,17 +271,21 @@ test('an answer during the load equals the one after it', async () => {
         (found) => ({ entries: [...found], complete: found.complete }),
         (error: current.ClientError) => error.code,
       )
-    const during = reads.map(ask)
-    const early = (await Promise.all(during.map(isEarly))).filter(Boolean).length
-    if (event === '')
-      Object.assign(counts, { early: counts.early + early, all: counts.all + reads.length })
-    resume()
-    await tab.count(KEPT).catch(String)
-    const after = await Promise.all(reads.map(ask))
-    const answers = await Promise.all(during)
-    await tab.close()
-    expect(answers).toEqual(after)
+    await whole.count(KEPT)
+    for (const read of reads) {
+      const { tab, blocks } = browser.observed()
+      if (event === 'older tab meanwhile') {
+        await tab.get('articles/1')
+        await acknowledge([{ op: 'set', path: 'sales/2', data: {} }])
+        await saveByOlderTab()
+      }
+      expect(await ask(tab, read)).toEqual(await ask(whole, read))
+      await tab.close()
+      counts.all++
+      if (blocks.count < FEW_BLOCKS) counts.byIndex++
+    }
+    await whole.close()
   })
-  await fc.assert(property, { numRuns: 15 })
-  expect(counts.early).toBeGreaterThan(counts.all / 3)
+  await fc.assert(property, { numRuns: 10 })
+  expect(counts.byIndex).toBeGreaterThan(counts.all / 3)
 })
