@@ -168,6 +168,9 @@ class Season {
       await retryHeld(client, 'sales/*')
     }
     await this.#resultOf(`${process.name} does not catch up`, settle())
+    // A takeover that has met a clash of timestamps is repeated at the next connection, which a retry may bring about.
+    if (sync.state.pending > 0)
+      await this.#resultOf(`${process.name} does not catch up again`, settle())
     await this.#until(`${process.name} holds writes or lacks files of ${user}`, () => {
       const { pending, refused, files } = sync.state
       return pending + refused.length + files.unsent + files.missing === 0
