@@ -64,6 +64,14 @@ test('each path gets its own filters, whichever path came before it', async () =
     }
 })
 
+test('the check of an invalid path does not exempt its folder from a filter', async () => {
+  const { state, values } = await scene({
+    filters: { 'a/**': { write: () => 'filtered' }, 'b/*': { write: () => 'other' } },
+  })
+  state.admitted('a/', '1')
+  expect((await values.set('a/1', 1)).data).toBe('filtered')
+})
+
 test('readList filters apply narrowest first, and a wide one gets its entries in one list', async () => {
   const { values } = await scene({
     filters: {
