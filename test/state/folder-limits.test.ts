@@ -75,6 +75,13 @@ test('the narrowest glob sets the limit of a folder, and the folders around it k
   expect(outcomes.join(' ')).toBe('ok FOLDER_FULL ok FOLDER_FULL ok ok FOLDER_FULL ok')
 })
 
+test('of two globs that only overlap, the first sets the limit', async () => {
+  const { set } = await limited({ 'firms/*': { entries: 2 }, '*/big': { entries: 1 } })
+  const outcomes = []
+  for (const id of [1, 2, 3]) outcomes.push(await set(`firms/big/${id}`))
+  expect(outcomes).toEqual(['ok', 'ok', 'FOLDER_FULL'])
+})
+
 test('a large delete makes room before its tombstones are written, and counts once', async () => {
   const { set, fill, values, store, pass } = await limited({ a: { entries: 2 } })
   await fill(20)
