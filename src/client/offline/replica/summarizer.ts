@@ -32,8 +32,8 @@ const PAUSE_MS = { least: 250, most: 120_000 }
 
 interface SummarizerHost {
   readonly platform: Platform
-  /** The kept lists. */
-  readonly targets: ReadonlySet<string>
+  /** The kept lists that the token may read; undefined if the app keeps none, and so loads all at its start. */
+  readonly targets: ReadonlySet<string> | undefined
   /** Called after each build. */
   built(): void
   failed(error: unknown): void
@@ -78,12 +78,12 @@ export class Summarizer {
   }
 
   get #wanted(): string[] {
-    const lists = [...this.#host.targets].filter((target) => isGlob(patternOf(target)))
+    const lists = [...(this.#host.targets ?? [])].filter((target) => isGlob(patternOf(target)))
     return [ALL_ENTRIES, ...lists]
   }
 
   get #isDue(): boolean {
-    if (!this.tallies || this.#isStopped || this.#host.targets.size === 0) return false
+    if (!this.tallies || this.#isStopped || !this.#host.targets) return false
     const whole = new Set(this.tallies.filter(isWhole).map(({ target }) => target))
     return this.#wanted.some((target) => !whole.has(target))
   }

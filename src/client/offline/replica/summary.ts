@@ -99,13 +99,14 @@ export async function readReferences(reading: Reading): Promise<References | und
 
 /** Estimates the characters of the entries outside these lists, never too low. Zero until the summary can tell. */
 export function measureUnkept(tallies: readonly Tally[], kept: ReadonlySet<string>): number {
-  if (!tallies.every(isWhole)) return 0
+  const used = tallies.filter(({ target }) => target === ALL_ENTRIES || kept.has(target))
+  if (!used.every(isWhole)) return 0
   const counted: string[] = []
   let characters = 0
-  for (const tally of tallies) {
+  for (const tally of used.sort((a, b) => b.characters - a.characters)) {
     const glob = findGlob(tally)
     if (tally.target === ALL_ENTRIES) characters += tally.characters
-    else if (kept.has(tally.target) && !overlapsAny(glob, counted)) {
+    else if (!overlapsAny(glob, counted)) {
       counted.push(glob)
       characters -= tally.characters
     }
