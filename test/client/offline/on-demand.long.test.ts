@@ -4,7 +4,7 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { stored } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
-import { ARTICLES, browserOn, FEW_BLOCKS, KEPT, stockedNode } from './catalogue.ts'
+import { ADA, ARTICLES, browserOn, FEW_BLOCKS, KEPT, reading, stockedNode } from './catalogue.ts'
 import { dataOf } from './tablet.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
@@ -104,6 +104,44 @@ test('a watched page loads the entries that move up into it', async () => {
   const shown = idsOf(page.value)
   await tab.count(KEPT)
   expect(idsOf(await tab.list(KEPT, FIRST))).toEqual(shown)
+})
+
+/** Shows the first page in a start of its own, and resolves to a reader of the stored copies. */
+async function showFirstPage(browser: ReturnType<typeof browserOn>) {
+  const copies = async () => (await browser.rows()).find((row) => 'screen' in row)?.screen ?? ''
+  const tab = browser.open()
+  await tab.list(KEPT, FIRST)
+  await expect.poll(copies).toContain('articles/400')
+  await tab.close()
+  return copies
+}
+
+test('the first page of the last start needs no block, and its copies change with their entries', async () => {
+  const node = await stockedNode(await reading({ where: { left: { gt: 0 } } }))
+  const browser = browserOn(undefined, ADA)
+  await browser.stockUp(node.url, 'name')
+  const copies = await showFirstPage(browser)
+  await node.state.patch('articles/0', { left: 1 })
+  await browser.stockUp(node.url, 'name')
+  const { tab, blocks } = browser.observed()
+  expect(dataOf(await tab.list(KEPT, FIRST))).toMatchObject({ 0: { left: 1 }, 400: { left: 9 } })
+  expect(blocks.count).toBe(0)
+  await tab.close()
+  await node.state.patch('articles/400', { left: 0 })
+  await node.state.delete('articles/343')
+  await browser.open(node.url).sync.caughtUp()
+  expect((await copies()).match(/\bc\d+/g)).toEqual(['c0'])
+})
+
+test('copies of a first page that a tab of 0.9.0 has outdated are not shown, and go at the next start', async () => {
+  const { node, browser } = await stocked('name')
+  const copies = await showFirstPage(browser)
+  await node.state.delete('articles/400')
+  const old = browser.open(node.url, await releasedClient('c1dcbf44'))
+  await old.sync.caughtUp()
+  await old.close()
+  expect(await browser.open().get('articles/400')).toBeNull()
+  await expect.poll(copies).toBe('')
 })
 
 test('a watched count loads its glob first', async () => {

@@ -6,10 +6,12 @@ import { patternOf } from '../../../core/query/target.ts'
 import type { Translator } from '../../../core/merge/migration/translation.ts'
 import type { Answers } from './answers.ts'
 import type { Loader } from './loader.ts'
+import type { Screen } from './screen.ts'
 import type { Selector } from './selector.ts'
 import type { Reading } from './snapshot.ts'
 import type { Bounds } from './stored-index.ts'
 import { candidatesIn, MAX_CANDIDATES, openIndex, searchableFields } from './stored-search.ts'
+import type { TableStore } from './table-store.ts'
 import type { EntryTable, TableListener } from './table.ts'
 import type { Version } from './version.ts'
 
@@ -71,12 +73,19 @@ export class Excerpt {
 export class Excerpts {
   readonly #table: EntryTable
   readonly #loader: Loader
+  readonly #screen: Screen
   readonly #answers: Answers
   readonly #translator: Translator | undefined
 
-  constructor(table: EntryTable, loader: Loader, answers: Answers, translator?: Translator) {
+  constructor(
+    table: EntryTable,
+    { loader, screen }: TableStore,
+    answers: Answers,
+    translator?: Translator,
+  ) {
     this.#table = table
     this.#loader = loader
+    this.#screen = screen
     this.#answers = answers
     this.#translator = translator
   }
@@ -115,7 +124,10 @@ export class Excerpts {
           excerpt.next = next && { field, key: next[0] }
           excerpt.bounds = bounds
           const { versions } = this.#table.among(excerpt.paths, () => this.#answers.find(selector))
-          if (excerpt.isFinal(versions)) return use(excerpt, versions)
+          if (excerpt.isFinal(versions)) {
+            this.#screen.add(paths)
+            return use(excerpt, versions)
+          }
           if (paths.length === MAX_CANDIDATES) break
           const count = Math.min(2 * paths.length + 1, MAX_CANDIDATES)
           paths = items.slice(0, count).map(([, path]) => path)
