@@ -8,6 +8,7 @@ const SEEDS = Array.from(
   (_, at) => firstSeed() + at,
 )
 
+// Only the large storages have several entries in most buckets of the hash trees.
 test.for(SEEDS)('after each start, a device answers as its node did: seed %i', (seed) =>
-  play({ seed, starts: 12, isEncrypted: seed % 4 === 0 }),
+  play({ seed, shelfSize: seed % 25 === 0 ? 1500 : 50, isEncrypted: seed % 4 === 0 }, 12),
 )

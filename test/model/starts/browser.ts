@@ -3,6 +3,8 @@ import { onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
 import type { Step, TableName } from '../../../src/client/offline/storage/engine.ts'
+import type { Globals } from '../../../src/client/platform.ts'
+import { system } from '../../../src/client/system.ts'
 import type { Server } from '../../../src/index.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import type { Random } from '../../../src/sim/random.ts'
@@ -40,8 +42,20 @@ class UnsteadyEngine extends LastingEngine {
   }
 }
 
-/** `cut off` has no connection while other tabs have one. It gets its news from their saves. */
-export type TabKind = 'current' | '0.9.0' | 'cut off'
+/** Delivers no saves of other tabs, which makes the moment between a save and its message last. */
+class DeafChannel extends BroadcastChannel {
+  override addEventListener(...given: Parameters<BroadcastChannel['addEventListener']>): void {
+    if (!this.name.endsWith('\nentries')) super.addEventListener(...given)
+  }
+}
+
+const DEAF_GLOBALS = new Proxy(system.globals, {
+  get: (globals, name: keyof Globals) =>
+    name === 'BroadcastChannel' ? DeafChannel : globals[name],
+})
+
+/** `cut off` gets its news only from the saves of other tabs, and `deaf` only from the node. */
+export type TabKind = 'current' | '0.9.0' | 'cut off' | 'deaf'
 
 export interface Tab {
   readonly name: string
@@ -108,7 +122,11 @@ export class Browser {
     const client =
       kind === '0.9.0'
         ? (await releasedClient('c1dcbf44')).connect(url, options)
-        : current.connect(url, { ...options, model })
+        : new current.Client(
+            url,
+            { ...options, model: model as never },
+            kind === 'deaf' ? { ...system, globals: DEAF_GLOBALS } : system,
+          )
     // The estimate is off by at most half of a round trip, which is made before the tab is online.
     client.sync.subscribe(({ online }) => {
       if (!online || dialedAtMs === undefined) return

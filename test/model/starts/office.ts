@@ -1,6 +1,7 @@
 /** The node, and the changes that other users make there. */
 import { expect } from 'vitest'
 import type { Client, FileReference } from '../../../src/client.ts'
+import { MAX_BATCH_WRITES } from '../../../src/core/protocol/requests.ts'
 import type { Server } from '../../../src/index.ts'
 import type { TokenFile } from '../../../src/server/tokens/schema.ts'
 import type { Random } from '../../../src/sim/random.ts'
@@ -26,14 +27,6 @@ import {
 import type { Row } from './queries.ts'
 
 export const TOKEN = tokenOf('ada')
-
-/** The number of entries in each folder at first. Together they are large enough for a start that loads only a part. */
-const SIZES: [folder: string, entries: number][] = [
-  ...SHELVES.map((shelf): [string, number] => [shelf, 50]),
-  ...TEAMS.map((team): [string, number] => [team, 12]),
-  ['jobs', 30],
-  ['memos', 12],
-]
 
 export type Change = { readonly path: string } & (
   | { readonly op: 'set' | 'patch' | 'add'; readonly data: object }
@@ -65,12 +58,17 @@ export class Office {
     this.witness = connected(node.url, { token: TOKEN })
   }
 
-  static async open(random: Random): Promise<Office> {
+  static async open(random: Random, shelfSize: number): Promise<Office> {
     const started = await officeWith(makeTokenFile('all'), { actions: { [SELL]: sell } })
     const office = new Office(random, started.office, started.change)
-    const changes = SIZES.flatMap(([folder, length]) =>
-      Array.from({ length }, () => office.#drawCreation(folder)),
-    )
+    const fill = (folder: string, length: number) =>
+      Array.from({ length }, () => office.#drawCreation(folder))
+    const changes = [
+      ...SHELVES.flatMap((shelf) => fill(shelf, shelfSize)),
+      ...TEAMS.flatMap((team) => fill(team, 12)),
+      ...fill('jobs', 30),
+      ...fill('memos', 12),
+    ]
     const withPhoto = async (folder: string, photo?: FileReference): Promise<Change> => {
       const { path, data } = office.#drawCreation(folder)
       return { op: 'set', path, data: { ...data, photo: photo ?? (await office.#addPhoto()) } }
@@ -142,7 +140,8 @@ export class Office {
   }
 
   async apply(changes: readonly Change[]): Promise<void> {
-    if (changes.length > 0) await this.node.state.batch(changes)
+    for (let at = 0; at < changes.length; at += MAX_BATCH_WRITES)
+      await this.node.state.batch(changes.slice(at, at + MAX_BATCH_WRITES))
   }
 
   async grant(role: Role): Promise<void> {

@@ -11,14 +11,8 @@ import {
   readUnkept,
   watchOne,
 } from './reads.ts'
-import { untilAll, World } from './world.ts'
+import { type Setup, untilAll, World } from './world.ts'
 import { callAction, write, writeMistake } from './writes.ts'
-
-export interface Plan {
-  readonly seed: number
-  readonly starts: number
-  readonly isEncrypted: boolean
-}
 
 interface Step {
   readonly weight: number
@@ -153,7 +147,7 @@ async function openAnotherTab(world: World): Promise<void> {
   const mayBeCutOff = browser.isOnline && copy.role === 'all'
   const kind = random.pick<TabKind>([
     'current',
-    'current',
+    'deaf',
     '0.9.0',
     mayBeCutOff ? 'cut off' : 'current',
   ])
@@ -186,6 +180,7 @@ async function visit(world: World, isOnline: boolean): Promise<void> {
   browser.setOnline(isOnline)
   world.isSettled = false
   const first = await world.openTab(random.chance(0.12) ? '0.9.0' : 'current')
+  if (random.chance(0.3)) await world.openTab(random.pick(['current', 'deaf', 'deaf', '0.9.0']))
   if (world.hasNewRole) {
     if (first.kind === 'current')
       world.watch(first, {
@@ -206,13 +201,13 @@ async function visit(world: World, isOnline: boolean): Promise<void> {
   world.assertNoFault()
 }
 
-export async function play({ seed, starts, isEncrypted }: Plan): Promise<void> {
-  const world = await World.open(seed, isEncrypted)
+export async function play(setup: Setup, starts: number): Promise<void> {
+  const world = await World.open(setup)
   const { random, browser } = world
   await world.openTab(random.chance(0.2) ? '0.9.0' : 'current')
   await readMemos(world)
   await browser.close()
-  expect(await browser.hasDirectory()).toBe(!isEncrypted)
+  expect(await browser.hasDirectory()).toBe(!setup.isEncrypted)
   for (let start = 0; start < starts; start++) {
     if (random.chance(0.5)) await changeAtNode(world)
     if (random.chance(0.15)) await changeRole(world)

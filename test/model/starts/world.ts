@@ -60,6 +60,13 @@ function listReports({ refused, overruled, conflicts = [] }: SyncState): string[
   ]
 }
 
+export interface Setup {
+  readonly seed: number
+  /** The number of entries on each shelf at first. From 50, a start loads only a part of the storage. */
+  readonly shelfSize: number
+  readonly isEncrypted: boolean
+}
+
 export class World {
   readonly random: Random
   readonly office: Office
@@ -82,9 +89,9 @@ export class World {
     onTestFailed(() => console.log(this.#log.join('\n')))
   }
 
-  static async open(seed: number, isEncrypted: boolean): Promise<World> {
+  static async open({ seed, shelfSize, isEncrypted }: Setup): Promise<World> {
     const random = new Random(seed)
-    const office = await Office.open(random.fork())
+    const office = await Office.open(random.fork(), shelfSize)
     return new World(random, office, await Browser.open(random.fork(), office.node, isEncrypted))
   }
 
@@ -106,9 +113,11 @@ export class World {
   }
 
   expectAt(tab: Tab, alsoChanging: Iterable<string> = []): Expectation {
-    const { rows, changing, optional } = this.copy
+    const { rows, changing, optional, written } = this.copy
     const unknown = [...optional].filter((path) => !path.startsWith('jobs/'))
-    const all = new Set([...changing, ...unknown, ...tab.unheard, ...alsoChanging])
+    // Another tab may deliver a write, and take it out of the outbox before the node has shown it to this one.
+    const delivered = tab.kind === 'deaf' && this.browser.isOnline ? written : []
+    const all = new Set([...changing, ...unknown, ...delivered, ...tab.unheard, ...alsoChanging])
     return { rows: new Map(rows), changing: all }
   }
 
