@@ -39,6 +39,7 @@ export type Data = {
   tags: string[]
   owner: string
   open: boolean
+  /** Unique, so that a copy can be found on the disk. */
   text: string
   /** Only the node writes it, since a role hides it. */
   cost?: number
@@ -63,7 +64,7 @@ export function drawData(random: Random): Data {
     tags: TAGS.filter(() => random.chance(0.12)),
     owner: random.chance(0.8) ? 'ada' : 'bob',
     open: random.chance(0.7),
-    text: ''.padEnd(220, '.'),
+    text: `text ${random.below(2 ** 32)}`.padEnd(220, '.'),
   }
 }
 

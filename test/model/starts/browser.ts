@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
 import type { Step, TableName } from '../../../src/client/offline/storage/engine.ts'
-import type { Globals } from '../../../src/client/platform.ts'
+import type { Globals, Platform } from '../../../src/client/platform.ts'
 import { system } from '../../../src/client/system.ts'
 import type { Server } from '../../../src/index.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
@@ -54,6 +54,10 @@ const DEAF_GLOBALS = new Proxy(system.globals, {
     name === 'BroadcastChannel' ? DeafChannel : globals[name],
 })
 
+/** Lets the saves and builds that follow a short pause take place within a brief visit. */
+const afterShorterPause: Platform['after'] = (delayMs, callback) =>
+  system.after(delayMs <= 250 ? delayMs / 50 : delayMs, callback)
+
 /** `cut off` gets its news only from the saves of other tabs, and `deaf` only from the node. */
 export type TabKind = 'current' | '0.9.0' | 'cut off' | 'deaf'
 
@@ -74,6 +78,8 @@ export class Browser {
   /** The most by which the device's estimate of the node's clock is behind. */
   clockLagMs = 0
   readonly #name = crypto.randomUUID()
+  /** The engines draw in an order that depends on timing, so the tabs have a generator of their own. */
+  readonly #pace: Random
   readonly #random: Random
   readonly #line: LinkProxy
   readonly #deadLine: LinkProxy
@@ -83,6 +89,7 @@ export class Browser {
 
   constructor(random: Random, [line, deadLine]: LinkProxy[], isEncrypted: boolean) {
     this.#random = random
+    this.#pace = random.fork()
     this.#line = line!
     this.#deadLine = deadLine!
     this.#deadLine.cut()
@@ -119,14 +126,15 @@ export class Browser {
       ...(this.#isEncrypted && { encryption: KEY }),
     }
     const { url } = kind === 'cut off' ? this.#deadLine : this.#line
+    const platform = {
+      ...system,
+      ...(kind === 'deaf' && { globals: DEAF_GLOBALS }),
+      ...(this.#pace.chance(0.6) && { after: afterShorterPause }),
+    }
     const client =
       kind === '0.9.0'
         ? (await releasedClient('c1dcbf44')).connect(url, options)
-        : new current.Client(
-            url,
-            { ...options, model: model as never },
-            kind === 'deaf' ? { ...system, globals: DEAF_GLOBALS } : system,
-          )
+        : new current.Client(url, { ...options, model: model as never }, platform)
     // The estimate is off by at most half of a round trip, which is made before the tab is online.
     client.sync.subscribe(({ online }) => {
       if (!online || dialedAtMs === undefined) return
@@ -162,9 +170,12 @@ export class Browser {
     return this.close()
   }
 
-  /** True if the entries are stored so that a start can load a part of them. Encryption hides that. */
-  async hasDirectory(): Promise<boolean> {
+  /** Returns all rows with saved entries as text. It is empty under encryption. */
+  async dumpEntries(): Promise<string> {
     const engine = this.#engines.get(`skerry ${this.#name}`)
-    return (await engine?.read(['copies'], ({ copies }) => copies.get('\ndirectory'))) !== undefined
+    const rows = await engine?.read(['copies'], ({ copies }) => copies.all())
+    return JSON.stringify(rows ?? [], (_, value: unknown) =>
+      typeof value === 'bigint' ? '' : value,
+    )
   }
 }

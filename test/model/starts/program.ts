@@ -9,6 +9,7 @@ import {
   readPhotos,
   readSome,
   readUnkept,
+  showHome,
   watchOne,
 } from './reads.ts'
 import { type Setup, untilAll, World } from './world.ts'
@@ -63,7 +64,12 @@ async function changeAtNode(world: World): Promise<void> {
   const watched = browser.tabs.flatMap(({ watches }) =>
     [...watches.values()].flatMap(({ kind, target }) => (kind === 'get' ? target : [])),
   )
-  const favourites = [[...copy.photos.keys()], [...copy.written, ...watched], rare]
+  const favourites = [
+    [...copy.photos.keys()],
+    [...copy.written, ...watched],
+    world.listHome(),
+    rare,
+  ]
   const changes = await office.drawChanges(folders, world.random.pick(favourites))
   const shown = changes.map(
     ({ op, path, data }) => `${op} ${path}${op === 'patch' ? JSON.stringify(data) : ''}`,
@@ -182,14 +188,10 @@ async function visit(world: World, isOnline: boolean): Promise<void> {
   const first = await world.openTab(random.chance(0.12) ? '0.9.0' : 'current')
   if (random.chance(0.3)) await world.openTab(random.pick(['current', 'deaf', 'deaf', '0.9.0']))
   if (world.hasNewRole) {
-    if (first.kind === 'current')
-      world.watch(first, {
-        kind: 'list',
-        target: ITEMS,
-        query: { readable: true, orderBy: 'price', limit: 20 },
-      })
+    if (first.kind === 'current') world.watch(first, world.home)
     await world.settle()
   }
+  if (first.kind === 'current' && random.chance(0.6)) await showHome(world, first)
   for (let steps = random.pick([1, 3, 5, 8, 12]); steps > 0; steps--) await takeStep(world)
   const mayInterrupt =
     copy.role === 'all' && copy.teams.size === copy.syncedTeams.size && isInStep(world)
@@ -201,13 +203,24 @@ async function visit(world: World, isOnline: boolean): Promise<void> {
   world.assertNoFault()
 }
 
+/** No row has a copy of what the device has deleted, replaced or may no longer read. */
+async function assertNoLeftovers({ browser, copy }: World): Promise<void> {
+  const stored = await browser.dumpEntries()
+  const findTexts = (text: string) => new Set(text.match(/text \d+/g))
+  const known = findTexts([...copy.rows.values()].map(({ data }) => data.text).join())
+  const leftovers = findTexts(stored).difference(known)
+  expect(leftovers.size, [...leftovers].join()).toBeLessThanOrEqual(copy.optional.size)
+  if (copy.role === 'hide') expect(stored.includes('cost'), 'a hidden field is stored').toBe(false)
+}
+
 export async function play(setup: Setup, starts: number): Promise<void> {
   const world = await World.open(setup)
   const { random, browser } = world
   await world.openTab(random.chance(0.2) ? '0.9.0' : 'current')
   await readMemos(world)
   await browser.close()
-  expect(await browser.hasDirectory()).toBe(!setup.isEncrypted)
+  // Only a storage with a directory is loaded in parts.
+  if (!setup.isEncrypted) expect(await browser.dumpEntries()).toContain('directory')
   for (let start = 0; start < starts; start++) {
     if (random.chance(0.5)) await changeAtNode(world)
     if (random.chance(0.15)) await changeRole(world)
@@ -223,5 +236,6 @@ export async function play(setup: Setup, starts: number): Promise<void> {
     else for (const step of [readUnkept, readPhotos, readAll]) await step(world, tab)
     await browser.close()
   }
+  await assertNoLeftovers(world)
   world.assertNoFault()
 }

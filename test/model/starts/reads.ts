@@ -7,10 +7,12 @@ import type { Tab } from './browser.ts'
 import { drawCount, drawList, isWithin, type Row } from './queries.ts'
 import { ask, hasFile, type World } from './world.ts'
 
-/** Draws a path, often one with a recent change, a photo, or an entry outside the kept lists. */
-export function drawPath({ random, copy, office }: World): string {
+/** Draws a path, often one with a recent change, on the first page, or outside the items. */
+export function drawPath(world: World): string {
+  const { random, copy, office } = world
   const rare = [...copy.rows.keys()].filter((path) => !path.startsWith('items/'))
-  const groups = [office.paths, office.paths, [...copy.written], [...copy.outdated], rare]
+  const recent = [[...copy.written], [...copy.outdated], world.listHome()]
+  const groups = [office.paths, office.paths, ...recent, rare]
   return random.pick(random.pick(groups.filter(({ length }) => length > 0)))
 }
 
@@ -102,6 +104,11 @@ export async function readPhotos(world: World, tab: Tab): Promise<void> {
   const { changing } = world.expectAt(tab, written)
   for (const [path, photo] of photos)
     if (!changing.has(path)) expect(await hasFile(tab, photo), `the photo of ${path}`).toBe(true)
+}
+
+export async function showHome(world: World, tab: Tab): Promise<void> {
+  if (world.random.chance(0.5)) world.watch(tab, world.home)
+  await check(world, tab, world.home)
 }
 
 export function watchOne(world: World, tab: Tab): void {

@@ -7,6 +7,7 @@ import { type Data, folderAt, isConditional, ITEMS, MARK, mayRead } from './app.
 import { Browser, type Tab, type TabKind } from './browser.ts'
 import { Copy, type FileDuties } from './copy.ts'
 import { type Change, Office } from './office.ts'
+import { select } from './queries.ts'
 
 /** True for a lost connection, and for what the node refuses. The reports of writes are judged by themselves. */
 function isUsual({ code, status }: ClientError): boolean {
@@ -72,6 +73,8 @@ export class World {
   readonly office: Office
   readonly browser: Browser
   readonly copy = new Copy()
+  /** The page that the app shows first at most starts. */
+  readonly home: Read
   /** True if nothing has changed since all tabs caught up with the node. */
   isSettled = false
   readonly #log: string[] = []
@@ -86,6 +89,13 @@ export class World {
     this.random = random
     this.office = office
     this.browser = browser
+    const orderBy = random.pick([undefined, 'price', 'name'])
+    const order = random.pick(['asc', 'desc'] as const)
+    this.home = {
+      kind: 'list',
+      target: ITEMS,
+      query: { readable: true, orderBy, order, limit: 20 },
+    }
     onTestFailed(() => console.log(this.#log.join('\n')))
   }
 
@@ -102,6 +112,12 @@ export class World {
 
   assertNoFault(): void {
     if (this.#faults.length > 0) throw this.#faults[0]
+  }
+
+  listHome(): string[] {
+    const { target, query } = this.home
+    const rows = select(this.copy.rows.values(), target, query)
+    return rows.slice(0, query.limit).map(({ path }) => path)
   }
 
   get hasNewRole(): boolean {
@@ -221,7 +237,6 @@ export class World {
     const rereads = [...copy.written].filter(
       (path) => path.startsWith('memos/') && mayRead(office.role, 'memos'),
     )
-    const hasNewLists = this.hasNewRole || copy.teams.size > copy.syncedTeams.size
     if (this.hasNewRole) for (const { client } of connected) await client.sync.caughtUp()
     copy.catchUp(readable, office.role, this.#isNewConnection)
     this.#isNewConnection = false
@@ -235,8 +250,8 @@ export class World {
       await until(() => this.assertWatches(tab, exact, true))
     }
     for (const tab of connected) await this.#dismissReports(tab)
-    // A device removes files only while all lists are complete, and does not look again when one becomes so.
-    if (hasNewLists) await connected[0]!.client.sync.retry()
+    // The previous release does not look for needless files when a new list becomes complete.
+    if (connected[0]!.kind === '0.9.0') await connected[0]!.client.sync.retry()
     await this.#assertFiles(connected[0]!, copy.settle(readable))
     this.noteCatchUp()
   }
