@@ -1,8 +1,9 @@
 import { expect, test, vi } from 'vitest'
 import type { ClientError } from '../../../src/client.ts'
+import type { FileRow } from '../../../src/client/offline/storage/schema.ts'
 import { toText } from '../../../src/client/offline/storage/text.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
-import { tokenOf } from '../../features/files/scene.ts'
+import { photo, tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { ADA, article, browserOn, FEW_BLOCKS, KEPT, reading, stockedNode } from './catalogue.ts'
@@ -119,4 +120,26 @@ test('the stored indexes keep no value of an entry that is deleted, changed or f
   blocks.resume()
   await closing
   expect(await stored()).not.toContain('articles/')
+})
+
+test('an old file that this device has put stays while a kept entry on the disk refers to it', async () => {
+  const node = await stockedNode()
+  const browser = browserOn()
+  const { engine } = browser
+  const listFiles = async () => {
+    const rows = await engine.read(['record'], ({ record }) => record.all())
+    return rows.filter((row) => 'file' in Object(row)) as FileRow[]
+  }
+  const first = browser.open(node.url)
+  await first.set('articles/1', { photo: await first.files.put(photo(100).blob) })
+  await first.sync.caughtUp()
+  await expect.poll(() => first.sync.state.files.unsent).toBe(0)
+  await first.close()
+  const [row] = await listFiles()
+  await engine.change(['record'], async ({ record }) => record.put({ ...row, atMs: 1 }))
+  const tab = browser.open(node.url)
+  await tab.sync.caughtUp()
+  await expect.poll(() => tab.sync.state.files.missing).toBe(0)
+  // A file that was removed and fetched again has a new id.
+  expect(await listFiles()).toMatchObject([{ id: row!.id }])
 })
