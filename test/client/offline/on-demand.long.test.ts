@@ -4,7 +4,17 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { stored } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
-import { ADA, ARTICLES, browserOn, FEW_BLOCKS, KEPT, reading, stockedNode } from './catalogue.ts'
+import { runningNode } from '../../server/running.ts'
+import {
+  ADA,
+  article,
+  ARTICLES,
+  browserOn,
+  FEW_BLOCKS,
+  KEPT,
+  reading,
+  stockedNode,
+} from './catalogue.ts'
 import { dataOf } from './tablet.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
@@ -57,6 +67,25 @@ test('a tiny list beside a large one is read and compared without the large one'
   await tab.sync.caughtUp()
   expect(idsOf(await tab.list('settings/*'))).toEqual(['1'])
   expect(blocks.count).toBeLessThan(5)
+})
+
+test.each([
+  ['kept', 'shops/*/*'],
+  ['only read', KEPT],
+])('lists that are %s, and load at the same time, read each block once', async (_, keep) => {
+  const node = await runningNode()
+  await Promise.all(
+    Array.from({ length: ARTICLES }, (_, n) => node.state.set(`shops/${n % 10}/${n}`, article(n))),
+  )
+  const browser = browserOn(undefined, { keep: [keep] })
+  const first = browser.open(node.url)
+  await first.sync.caughtUp()
+  await first.list('shops/*/*')
+  await first.close()
+  const { tab, blocks } = browser.observed()
+  const lists = await Promise.all(Array.from({ length: 10 }, (_, n) => tab.list(`shops/${n}/*`)))
+  expect(lists.map(({ length }) => length)).toEqual(Array(10).fill(ARTICLES / 10))
+  expect(blocks.count).toBeLessThan(ARTICLES)
 })
 
 test('a save by a tab of 0.9.0 voids the sums, and the next start builds them again', async () => {
