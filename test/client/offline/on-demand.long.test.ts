@@ -118,6 +118,23 @@ test('a comparison finds a loaded entry of which the tab has missed the save by 
   expect(await tab.get('articles/1')).toMatchObject({ data: { left: 0 } })
 })
 
+test('a comparison updates a watched page after a save by another tab that has sent no message', async () => {
+  const { node, browser } = await stocked('name')
+  const line = await Cutter.open(Number(new URL(node.url).port))
+  line.cut()
+  const { tab, blocks } = browser.observed(line.host)
+  const page = tab.watch(KEPT, FIRST)
+  await expect.poll(() => idsOf(page.value)).toEqual(['0', '400', '343'])
+  loseMessages()
+  await node.state.patch('articles/9', { name: 'a' })
+  await browser.stockUp(node.url, 'name')
+  line.mend()
+  await expect.poll(() => tab.sync.state.online).toBe(true)
+  await tab.sync.caughtUp()
+  expect(idsOf(page.value)).toEqual(['9', '0', '400'])
+  expect(blocks.count).toBeLessThan(FEW_BLOCKS)
+})
+
 test('a watched page loads the entries that move up into it', async () => {
   const { browser } = await stocked('name')
   const { tab, blocks } = browser.observed()
