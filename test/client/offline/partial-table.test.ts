@@ -41,6 +41,17 @@ test('after a greeting with narrower permissions, no read finds a forbidden entr
   expect(await read).toBe('SKERRY_FORBIDDEN')
 })
 
+test('narrower permissions remove the entries from the disk even if their load fails', async () => {
+  const browser = browserOn(undefined, ADA)
+  await browser.stockUp((await stockedNode(await reading({}))).url)
+  const node = await runningNode(await reading({ paths: ['articles/2'] }))
+  const { tab, blocks } = browser.observed(node.url)
+  blocks.error = new Error('the disk is busy')
+  await tab.sync.caughtUp()
+  await tab.close()
+  expect(toText(await browser.rows())).not.toContain('articles/1')
+})
+
 test('a change of user during a load empties the watches and the refused writes at once', async () => {
   let { token } = ADA
   const browser = browserOn(undefined, { token: () => token })
