@@ -69,10 +69,10 @@ test('a tiny list beside a large one is read and compared without the large one'
   expect(blocks.count).toBeLessThan(5)
 })
 
-test.each([
-  ['kept', 'shops/*/*'],
-  ['only read', KEPT],
-])('lists that are %s, and load at the same time, read each block once', async (_, keep) => {
+const SHOPS = Array.from({ length: 10 }, (_, n) => `shops/${n}/*`)
+
+/** Starts a device that has read the articles of all shops. */
+async function startWithShops(keep: string) {
   const node = await runningNode()
   await Promise.all(
     Array.from({ length: ARTICLES }, (_, n) => node.state.set(`shops/${n % 10}/${n}`, article(n))),
@@ -82,10 +82,25 @@ test.each([
   await first.sync.caughtUp()
   await first.list('shops/*/*')
   await first.close()
-  const { tab, blocks } = browser.observed()
-  const lists = await Promise.all(Array.from({ length: 10 }, (_, n) => tab.list(`shops/${n}/*`)))
+  return browser.observed()
+}
+
+test.each([
+  ['kept', 'shops/*/*'],
+  ['only read', KEPT],
+])('lists that are %s, and load at the same time, read each block once', async (_, keep) => {
+  const { tab, blocks } = await startWithShops(keep)
+  const lists = await Promise.all(SHOPS.map((glob) => tab.list(glob)))
   expect(lists.map(({ length }) => length)).toEqual(Array(10).fill(ARTICLES / 10))
   expect(blocks.count).toBeLessThan(ARTICLES)
+})
+
+test('after two folders of a kept list, the others need no read', async () => {
+  const { tab, blocks } = await startWithShops('shops/*/*')
+  for (const glob of SHOPS.slice(0, 2)) await tab.list(glob)
+  blocks.count = 0
+  for (const glob of SHOPS) expect(await tab.list(glob)).toHaveLength(ARTICLES / 10)
+  expect(blocks.count).toBe(0)
 })
 
 test('a save by a tab of 0.9.0 voids the sums, and the next start builds them again', async () => {

@@ -83,9 +83,10 @@ async function findWhole({ head, row }: Reading, isChosen: (tally: Tally) => boo
 export async function readSums(
   reading: Reading,
   isChosen: (target: string) => boolean,
-): Promise<Sums | undefined> {
+): Promise<{ glob: string; sums: Sums } | undefined> {
   const tally = await findWhole(reading, ({ target }) => target !== ALL_ENTRIES && isChosen(target))
-  return tally && parseMap(await reading.row(sumsKey(tally.target)))
+  if (tally === undefined) return undefined
+  return { glob: findGlob(tally), sums: parseMap(await reading.row(sumsKey(tally.target))) }
 }
 
 /** Resolves to undefined if the summary does not have them yet. */
