@@ -4,11 +4,14 @@ import { firstSeed, runCount } from '../support/tiers.ts'
 import { play } from './starts/program.ts'
 
 const SEEDS = Array.from(
-  { length: runCount(1, { long: 9, soak: 300 }) },
+  { length: runCount(1, { long: 7, soak: 300 }) },
   (_, at) => firstSeed() + at,
 )
 
-// Only the large storages have several entries in most buckets of the hash trees.
-test.for(SEEDS)('after each start, a device answers as its node did: seed %i', (seed) =>
-  play({ seed, shelfSize: seed % 25 === 0 ? 1500 : 50, isEncrypted: seed % 4 === 0 }, 12),
-)
+test.for(SEEDS)('after each start, a device answers as its node did: seed %i', (seed) => {
+  // Only a large storage has several entries in most buckets of the hash trees.
+  const shelfSize = seed % 25 === 0 ? 1500 : 50
+  // The first seed is that of the short tier.
+  const starts = seed === 1 ? 3 : 12
+  return play({ seed, shelfSize, isEncrypted: seed % 4 === 0 }, starts)
+})

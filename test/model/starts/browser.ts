@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
 import type { Step, TableName } from '../../../src/client/offline/storage/engine.ts'
-import type { Globals, Platform } from '../../../src/client/platform.ts'
+import type { Broadcast, Globals, Platform } from '../../../src/client/platform.ts'
 import { system } from '../../../src/client/system.ts'
 import type { Server } from '../../../src/index.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
@@ -42,29 +42,57 @@ class UnsteadyEngine extends LastingEngine {
   }
 }
 
-/** Delivers no saves of other tabs, which makes the moment between a save and its message last. */
-class DeafChannel extends BroadcastChannel {
-  override addEventListener(...given: Parameters<BroadcastChannel['addEventListener']>): void {
-    if (!this.name.endsWith('\nentries')) super.addEventListener(...given)
-  }
-}
+/** Holds back the messages about other tabs' saves, which makes the moment between a save and its message last. */
+function delaySaves(until: Promise<void>): Globals {
+  class Delayed implements Broadcast {
+    readonly #channel: BroadcastChannel
+    #isClosed = false
 
-const DEAF_GLOBALS = new Proxy(system.globals, {
-  get: (globals, name: keyof Globals) =>
-    name === 'BroadcastChannel' ? DeafChannel : globals[name],
-})
+    constructor(name: string) {
+      this.#channel = new BroadcastChannel(name)
+    }
+
+    postMessage(message: unknown): void {
+      this.#channel.postMessage(message)
+    }
+
+    addEventListener(type: 'message', listener: (event: { data: unknown }) => void): void {
+      const delayed: typeof listener = (event) =>
+        void until.then(() => this.#isClosed || listener(event))
+      const isOfSaves = this.#channel.name.endsWith('\nentries')
+      this.#channel.addEventListener(type, isOfSaves ? delayed : listener)
+    }
+
+    close(): void {
+      this.#isClosed = true
+      this.#channel.close()
+    }
+  }
+  return new Proxy(system.globals, {
+    get: (globals, name: keyof Globals) => (name === 'BroadcastChannel' ? Delayed : globals[name]),
+  })
+}
 
 /** Lets the saves and builds that follow a short pause take place within a brief visit. */
 const afterShorterPause: Platform['after'] = (delayMs, callback) =>
   system.after(delayMs <= 250 ? delayMs / 50 : delayMs, callback)
 
-/** `cut off` gets its news only from the saves of other tabs, and `deaf` only from the node. */
-export type TabKind = 'current' | '0.9.0' | 'cut off' | 'deaf'
+/**
+ * A tab that is `cut off` never connects, and gets its news from the saves of the others. A `late` one connects after
+ * they have caught up. A `slow` one is late too, and hears of their saves only after its own catch-up.
+ */
+export type TabKind = 'current' | '0.9.0' | 'cut off' | 'late' | 'slow'
+
+export function isLate({ kind }: Pick<Tab, 'kind'>): boolean {
+  return kind === 'late' || kind === 'slow'
+}
 
 export interface Tab {
   readonly name: string
   readonly kind: TabKind
   readonly client: current.Client
+  /** Lets a slow tab get the messages of the others. */
+  readonly hear: () => void
   /** The paths of other tabs' writes, of which this one may not have heard yet. */
   readonly unheard: Set<string>
   /** The paths of this tab's running write. Its reads show that at once, and its watches by the end of the call. */
@@ -82,15 +110,17 @@ export class Browser {
   readonly #pace: Random
   readonly #random: Random
   readonly #line: LinkProxy
+  readonly #lateLine: LinkProxy
   readonly #deadLine: LinkProxy
   readonly #isEncrypted: boolean
   #engines = new Map<string, UnsteadyEngine>()
   #opened = 0
 
-  constructor(random: Random, [line, deadLine]: LinkProxy[], isEncrypted: boolean) {
+  constructor(random: Random, [line, lateLine, deadLine]: LinkProxy[], isEncrypted: boolean) {
     this.#random = random
     this.#pace = random.fork()
     this.#line = line!
+    this.#lateLine = lateLine!
     this.#deadLine = deadLine!
     this.#deadLine.cut()
     this.#isEncrypted = isEncrypted
@@ -98,13 +128,19 @@ export class Browser {
   }
 
   static async open(random: Random, node: Server, isEncrypted: boolean): Promise<Browser> {
-    return new Browser(random, [await lineTo(node), await lineTo(node)], isEncrypted)
+    return new Browser(random, await Promise.all([node, node, node].map(lineTo)), isEncrypted)
   }
 
+  /** Late tabs stay offline until {@link Browser.connectLateTabs}. */
   setOnline(isOnline: boolean): void {
     this.isOnline = isOnline
+    this.#lateLine.cut()
     if (isOnline) this.#line.heal()
     else this.#line.cut()
+  }
+
+  connectLateTabs(): void {
+    this.#lateLine.heal()
   }
 
   async openTab(kind: TabKind): Promise<Tab> {
@@ -125,10 +161,12 @@ export class Browser {
         engines.getOrInsertComputed(name, () => new UnsteadyEngine(this.#random)),
       ...(this.#isEncrypted && { encryption: KEY }),
     }
-    const { url } = kind === 'cut off' ? this.#deadLine : this.#line
+    const ownLine = isLate({ kind }) ? this.#lateLine : this.#line
+    const { url } = kind === 'cut off' ? this.#deadLine : ownLine
+    const { promise: isHearing, resolve: hear } = Promise.withResolvers<void>()
     const platform = {
       ...system,
-      ...(kind === 'deaf' && { globals: DEAF_GLOBALS }),
+      ...(kind === 'slow' && { globals: delaySaves(isHearing) }),
       ...(this.#pace.chance(0.6) && { after: afterShorterPause }),
     }
     const client =
@@ -147,6 +185,7 @@ export class Browser {
       name,
       kind,
       client,
+      hear,
       unheard: new Set(),
       writing: new Set(),
       watches: new Map(),

@@ -23,6 +23,8 @@ export class Copy {
   readonly syncedTeams = new Set<string>()
   /** The paths that the device has written since the last catch-up. */
   readonly written = new Set<string>()
+  /** Those of them that the guess of a call has changed. */
+  readonly guessed = new Set<string>()
   /** The paths at which the node has a change that the device has not seen. */
   readonly outdated = new Set<string>()
   /** The paths at which a connection may have brought a change by now. */
@@ -101,7 +103,7 @@ export class Copy {
   /** Ends a catch-up, once all tabs show its result. */
   settle(readable: ReadonlyMap<string, Row>): FileDuties {
     const duties = this.#followPhotos()
-    for (const paths of [this.written, this.outdated, this.changing]) paths.clear()
+    for (const paths of [this.written, this.guessed, this.outdated, this.changing]) paths.clear()
     for (const [path, row] of this.rows)
       if (!this.isListed(row) && !isDeepStrictEqual(row, readable.get(path)))
         this.outdated.add(path)

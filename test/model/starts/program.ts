@@ -1,7 +1,7 @@
 /** A random program: a device is opened many times, and does a few things each time. */
 import { expect } from 'vitest'
 import { folderAt, ITEMS, mayRead, ROLES, SHELVES, TEAMS } from './app.ts'
-import type { Tab, TabKind } from './browser.ts'
+import { isLate, type Tab, type TabKind } from './browser.ts'
 import {
   closeWatches,
   readAll,
@@ -144,7 +144,8 @@ async function switchLine(world: World): Promise<void> {
   if (!browser.isOnline) prepareConnection(world, copy.role !== office.role)
   browser.setOnline(!browser.isOnline)
   world.isSettled = false
-  await untilAll(browser.tabs, ({ online }) => online === browser.isOnline)
+  const prompt = browser.tabs.filter((tab) => !isLate(tab) || !browser.isOnline)
+  await untilAll(prompt, ({ online }) => online === browser.isOnline)
   if (world.hasNewRole) await world.settle()
 }
 
@@ -153,7 +154,7 @@ async function openAnotherTab(world: World): Promise<void> {
   const mayBeCutOff = browser.isOnline && copy.role === 'all'
   const kind = random.pick<TabKind>([
     'current',
-    'deaf',
+    'slow',
     '0.9.0',
     mayBeCutOff ? 'cut off' : 'current',
   ])
@@ -164,7 +165,8 @@ async function openAnotherTab(world: World): Promise<void> {
 }
 
 async function closeTab(world: World, tab: Tab): Promise<void> {
-  if (!world.browser.isOnline) await world.settle()
+  // The other tabs may not know of its pending writes yet.
+  if (!tab.client.sync.state.online) await world.settle()
   world.note(`${tab.name} closes`)
   await world.browser.closeTab(tab)
 }
@@ -185,13 +187,15 @@ async function visit(world: World, isOnline: boolean): Promise<void> {
   world.note(`\nthe app starts ${isOnline ? 'online' : 'offline'}`)
   browser.setOnline(isOnline)
   world.isSettled = false
-  const first = await world.openTab(random.chance(0.12) ? '0.9.0' : 'current')
-  if (random.chance(0.3)) await world.openTab(random.pick(['current', 'deaf', 'deaf', '0.9.0']))
+  await world.openTab(random.chance(0.12) ? '0.9.0' : 'current')
+  if (random.chance(world.hasNewRole ? 0.7 : 0.3))
+    await world.openTab(random.pick(['current', 'late', 'slow', '0.9.0']))
   if (world.hasNewRole) {
-    if (first.kind === 'current') world.watch(first, world.home)
+    for (const tab of browser.tabs) if (tab.kind !== '0.9.0') world.watch(tab, world.home)
     await world.settle()
   }
-  if (first.kind === 'current' && random.chance(0.6)) await showHome(world, first)
+  for (const tab of browser.tabs)
+    if (tab.kind !== '0.9.0' && random.chance(0.6)) await showHome(world, tab)
   for (let steps = random.pick([1, 3, 5, 8, 12]); steps > 0; steps--) await takeStep(world)
   const mayInterrupt =
     copy.role === 'all' && copy.teams.size === copy.syncedTeams.size && isInStep(world)
@@ -223,7 +227,7 @@ export async function play(setup: Setup, starts: number): Promise<void> {
   if (!setup.isEncrypted) expect(await browser.dumpEntries()).toContain('directory')
   for (let start = 0; start < starts; start++) {
     if (random.chance(0.5)) await changeAtNode(world)
-    if (random.chance(0.15)) await changeRole(world)
+    if (random.chance(0.2)) await changeRole(world)
     await visit(world, random.chance(0.5))
   }
   // Whatever the starts have left on the disk must be the node's data.

@@ -4,7 +4,7 @@ import type { Client, ClientError, FileReference, SyncState, Watch } from '../..
 import { Random } from '../../../src/sim/random.ts'
 import { type Answer, assertAnswer, describeRead, type Expectation, type Read } from './answers.ts'
 import { type Data, folderAt, isConditional, ITEMS, MARK, mayRead } from './app.ts'
-import { Browser, type Tab, type TabKind } from './browser.ts'
+import { Browser, isLate, type Tab, type TabKind } from './browser.ts'
 import { Copy, type FileDuties } from './copy.ts'
 import { type Change, Office } from './office.ts'
 import { select } from './queries.ts'
@@ -129,10 +129,11 @@ export class World {
   }
 
   expectAt(tab: Tab, alsoChanging: Iterable<string> = []): Expectation {
-    const { rows, changing, optional, written } = this.copy
+    const { rows, changing, optional, written, guessed } = this.copy
     const unknown = [...optional].filter((path) => !path.startsWith('jobs/'))
-    // Another tab may deliver a write, and take it out of the outbox before the node has shown it to this one.
-    const delivered = tab.kind === 'deaf' && this.browser.isOnline ? written : []
+    // Another tab may deliver a call, and end its guess before this one has the result. For a slow tab, any write does so.
+    const unsteady = tab.kind === 'slow' ? written : guessed
+    const delivered = this.browser.isOnline ? unsteady : []
     const all = new Set([...changing, ...unknown, ...delivered, ...tab.unheard, ...alsoChanging])
     return { rows: new Map(rows), changing: all }
   }
@@ -230,7 +231,15 @@ export class World {
   async #catchUp(): Promise<void> {
     const { copy, office } = this
     const connected = this.browser.tabs.filter((tab) => this.isConnected(tab))
-    for (const tab of connected) await this.#untilGreeted(tab)
+    const late = connected.filter((tab) => isLate(tab) && !tab.client.sync.state.online)
+    for (const tab of connected.filter((each) => !late.includes(each))) {
+      await this.#untilGreeted(tab)
+      if (late.length > 0) await tab.client.sync.caughtUp()
+    }
+    this.browser.connectLateTabs()
+    for (const tab of late) await this.#untilGreeted(tab)
+    for (const { client } of late) await client.sync.caughtUp()
+    for (const { hear } of connected) hear()
     await untilAll(this.browser.tabs, ({ ready, pending }) => ready && pending === 0)
     await this.#assertDelivered()
     const readable = await office.readAll()

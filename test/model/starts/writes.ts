@@ -117,6 +117,7 @@ export async function callAction(world: World, tab: Tab): Promise<void> {
   )
   world.note(`${tab.name} sells ${path}`)
   expectChanges(world, tab, [{ op: 'add', path, data: { stock: -1 } }])
+  copy.guessed.add(path)
   const startMs = performance.now()
   const { guess } = await runAction(tab.client, SELL, sell, { path, kind })
   tab.writing.clear()
