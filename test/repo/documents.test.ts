@@ -31,12 +31,12 @@ test('every npm script that a document tells to run exists', () => {
   expect(unknown).toEqual([])
 })
 
-test('the README begins with the demo that ends by itself, and ends with the tests, on a line each', () => {
-  const blocks = Array.from(read('README.md').matchAll(/^```bash\n(.*?)^```$/gms), ([, body]) =>
-    body?.trim(),
-  )
+test('the README begins with the demo that ends by itself, the starter and the tests, in that order', () => {
+  const readme = read('README.md')
+  const blocks = Array.from(readme.matchAll(/^```bash\n(.*?)^```$/gms), ([, body]) => body?.trim())
   expect(blocks[0]).toBe('npm ci && npm run demo:once')
-  expect(blocks.at(-1)).toMatch(/^npm ci && npm (run )?test\b.*$/)
+  expect(blocks[1]).toMatch(/^npm ci && npm (run )?test\b.*$/)
+  expect(readme.slice(0, readme.indexOf(blocks[1]!))).toContain('](docs/start.md)')
 })
 
 test('every door is an export of the package, and every export a door', () => {
