@@ -10,7 +10,7 @@ import { tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
 import { blocks } from './blocks.ts'
 
-const PAGE = 'docs/guides/teams.md'
+const PAGE = 'docs/reference/identity-providers.md'
 const TOKEN = 'ada-0123456789abcdef'
 
 type Situation = 'signed in' | 'offline' | 'signed out'

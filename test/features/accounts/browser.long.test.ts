@@ -24,10 +24,11 @@ beforeEach((context) => {
 
 const EMAIL = 'ada@example.com'
 
-/** Saves the files of the guide, and builds its page. */
+/** Saves the files of the guide and of the recipe for guests, and builds its page. */
 async function guideProject(change = (_name: string, body: string) => body) {
   const [dir, port] = [project(), await freePort()]
-  const guide = read('docs/guides/sign-up.md').replaceAll('8800', String(port))
+  const pages = read('docs/guides/sign-up.md') + read('docs/reference/guests.md')
+  const guide = pages.replaceAll('8800', String(port))
   for (const [, name, body] of guide.matchAll(FILE))
     writeFileSync(join(dir, name!), change(name!, body!))
   const shell = new Shell(dir, port)
@@ -164,7 +165,7 @@ test("the guide's app, with real mail: sign-up, reset, an offline sign-out in tw
   expect([...laptop.failures, ...phone.failures]).toEqual([])
 })
 
-/** Makes the changes that the guide's section on guests describes. */
+/** Makes the changes that the recipe for guests describes. */
 function withGuests(name: string, body: string): string {
   if (name === 'server.mjs')
     return `import { guests, throughPage } from './guests.mjs'\n${body}`

@@ -54,7 +54,9 @@ async function started() {
     expect(answer.status).toBe(200)
     return ((await answer.json()) as { access_token: string }).access_token
   }
-  const rows = read('docs/guides/teams.md').matchAll(/\| `([\w:]+)` \| `(\{.*?\})` \|/g)
+  const rows = read('docs/reference/identity-providers.md').matchAll(
+    /\| `([\w:]+)` \| `(\{.*?\})` \|/g,
+  )
   const claims = Array.from(rows, ([, role, when]) => ({
     role: role!,
     when: JSON.parse(when!) as ClaimRule['when'],
