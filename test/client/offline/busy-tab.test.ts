@@ -1,0 +1,108 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { OutboxHost } from '../../../src/client/offline/outbox/outbox.ts'
+import type { Broadcast, Platform } from '../../../src/client/platform.ts'
+import { SyncStatus } from '../../../src/client/status.ts'
+import { system } from '../../../src/client/system.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
+
+// A read of the outbox takes long during a day offline, and no tab can store a write meanwhile.
+
+/** Opens the outboxes of tabs that share a storage. Their messages need no real time. */
+function browser() {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const channels = new Map<Broadcast, (event: { data: unknown }) => void>()
+  class BroadcastChannel implements Broadcast {
+    postMessage(data: unknown): void {
+      for (const [channel, listener] of channels) if (channel !== this) listener({ data })
+    }
+    addEventListener(_type: 'message', listener: (event: { data: unknown }) => void): void {
+      channels.set(this, listener)
+    }
+    close(): void {
+      channels.delete(this)
+    }
+  }
+  const platform: Platform = { ...system, globals: { BroadcastChannel } }
+  const store = storeOn()
+
+  async function open(host: Partial<OutboxHost> = {}) {
+    const outbox = await openOutbox(store, {
+      name: 'app',
+      platform,
+      status: new SyncStatus(() => Promise.resolve(), false),
+      ask: vi.fn(),
+      reconnect: vi.fn(),
+      changed: vi.fn(),
+      ...host,
+    })
+    onTestFinished(() => outbox.close())
+    return outbox
+  }
+  return { open, store }
+}
+
+const note = (n: number) => [{ op: 'set', path: `notes/${n}`, data: n } as const]
+
+test('a tab reads the outbox twice for all that another tab writes during its slow read', async () => {
+  const { open, store } = browser()
+  const writer = await open()
+  const reader = await open()
+  const disk = Promise.withResolvers<void>()
+  const read = store.contents.bind(store)
+  const reads = vi.spyOn(store, 'contents').mockImplementation(async () => {
+    const contents = await read()
+    await disk.promise
+    return contents
+  })
+  for (let n = 0; n < 10; n++) {
+    await writer.write(note(n))
+    await vi.advanceTimersByTimeAsync(1000)
+  }
+  disk.resolve()
+  await vi.advanceTimersByTimeAsync(1000)
+  expect(reader.pending).toBe(10)
+  expect(reads).toHaveBeenCalledTimes(2)
+})
+
+test('a tab that loads its entries on demand starts while another tab goes on writing', async () => {
+  const { open } = browser()
+  const writer = await open()
+  await writer.write(note(0))
+  const loaded = new Set<string>()
+  const reader = await open({
+    loadBases(writes) {
+      if (writes.every(({ path }) => loaded.has(path))) return undefined
+      for (const { path } of writes) loaded.add(path)
+      return loaded.size < 10 ? writer.write(note(loaded.size)).then(() => undefined) : undefined
+    },
+  })
+  expect(reader.pending).toBe(1)
+})
+
+test('a tab still shows a write that it has made while it loaded the entries for that of another', async () => {
+  const { open } = browser()
+  const writer = await open()
+  const loadBases = vi.fn<NonNullable<OutboxHost['loadBases']>>()
+  const reader = await open({ loadBases })
+  loadBases.mockImplementationOnce(async () => void (await reader.write(note(1))))
+  await writer.write(note(0))
+  await vi.advanceTimersByTimeAsync(1000)
+  expect(reader.writes.map(({ path }) => path)).toEqual(['notes/0', 'notes/1'])
+})
+
+test('a tab that goes on writing shows the writes of another', async () => {
+  const { open, store } = browser()
+  const first = await open()
+  const second = await open()
+  await first.write(note(0))
+  const read = store.contents.bind(store)
+  // Each read queues behind a write of its own tab.
+  const reads = vi.spyOn(store, 'contents').mockImplementation(async () => {
+    if (second.pending < 10) await second.write(note(second.pending + 1))
+    return read()
+  })
+  await second.refresh()
+  expect(second.writes.map(({ path }) => path)).toEqual(['notes/0', 'notes/1'])
+  expect(reads).toHaveBeenCalledTimes(1)
+})
