@@ -1,6 +1,7 @@
 import { type CancelTimer, nsToMs } from '../../core/env.ts'
 import type { Finding } from '../../core/fleet/findings.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
+import { isReopening } from '../../state/losses/action-pause.ts'
 import type { StateParts } from '../../state/parts.ts'
 import type { Commit } from '../../store/entry-store.ts'
 import type { DeclaredTask } from './definition.ts'
@@ -144,6 +145,7 @@ export class Scheduler {
       node: store.nodeId,
       nowMs: nsToMs(store.time()),
       isPaused: pause?.cause !== undefined,
+      isReopening: isReopening(pause?.cause),
     }
   }
 

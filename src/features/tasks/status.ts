@@ -13,12 +13,14 @@ export interface Circumstances {
   readonly node: string
   readonly nowMs: number
   readonly isPaused: boolean
+  /** True if the pause ends without an operator, since the restore has every change of a task. */
+  readonly isReopening: boolean
 }
 
 /** Says why this node does not run the due tasks of a glob; undefined if it does. */
 export function explainWait(
   runsOn: string | undefined,
-  { node, isPaused }: Omit<Circumstances, 'nowMs'>,
+  { node, isPaused }: Pick<Circumstances, 'node' | 'isPaused'>,
 ): string | undefined {
   if ((runsOn ?? node) !== node) return `only the node '${runsOn!}' runs them`
   return isPaused ? 'the node is paused; see skerry status' : undefined
@@ -38,7 +40,7 @@ export function diagnoseTasks(
   circumstances: Circumstances,
 ): Finding[] {
   const { pattern, runsOn, due, dueSince = Infinity } = survey
-  const { node, nowMs, isPaused } = circumstances
+  const { node, nowMs, isPaused, isReopening } = circumstances
   const about = { kind: 'tasks', node, paths: [pattern], command: 'skerry task list' } as const
   const lateMs = nowMs - dueSince
   const overdue = `has ${nameTasks(due)} due under '${pattern}', since ${spanOf(Math.max(lateMs, 0))}.`
@@ -47,6 +49,7 @@ export function diagnoseTasks(
     const advice = adviseOnNode(runsOn!)
     return lateMs > LATE_MS ? [{ ...about, urgency: 'later', says: overdue, advice }] : []
   }
+  if (isReopening) return []
   if (isPaused) {
     const says = `will run ${nameTasks(due + survey.retrying)} under '${pattern}' once it is resumed.`
     const command = `skerry list '${pattern}'`

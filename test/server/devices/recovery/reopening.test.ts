@@ -146,6 +146,19 @@ test('a node that knows devices waits for one of its last run, for 30 s at most'
   expect(await shop.sell('fourth')).toBe(4)
 })
 
+test('a node that reopens by itself asks for no look at its due tasks', async () => {
+  const shop = await BackedUpShop.create({ tasks: { 'mails/*': { effect: () => {} } } })
+  await shop.state.set('mails/1', { dueAt: null })
+  await writeOn(deviceOf('ada'), shop)
+  await shop.server.close()
+  await shop.burn()
+  await shop.state.patch('mails/1', { dueAt: 0 })
+  expect((await shop.ask('task', 'list')).stdout).toMatch(/"due":1|mails\/\*\s+0\s+1/)
+  const status = await shop.status()
+  expect(status).toContain('No command is needed')
+  expect(status).not.toContain('mails/*')
+})
+
 test('a device that has seen calls during an outage of the bucket pauses the reopened node', async () => {
   const shop = await BackedUpShop.create()
   const ada = deviceOf('ada')
