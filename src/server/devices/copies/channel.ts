@@ -173,7 +173,7 @@ export class DeviceChannel {
 
   /** @throws SKERRY_ACTIONS_PAUSED if the call could otherwise run without the copies */
   async #prepareCall(): Promise<void> {
-    const { reopening, pause, logger } = this.#parts
+    const { reopening, pause, logger, onSuperseded } = this.#parts
     await reopening.awaitDecision()
     if (!this.#owesCopies) return
     if (isReopening(pause.cause)) throw skerryError('ACTIONS_PAUSED', true)
@@ -192,6 +192,8 @@ export class DeviceChannel {
       expectFiles: () => undefined,
     })
     if (!this.#hasTakenCopies) throw skerryError('ACTIONS_PAUSED', true)
+    // Other devices may have set the same versions aside.
+    onSuperseded()
   }
 
   async #subscribe({ id, data }: Request): Promise<string> {

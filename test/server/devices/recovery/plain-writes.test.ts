@@ -29,6 +29,19 @@ test("a device's call runs after its lost writes, but takes none that its user m
   expect((await shop.recover()).stdout).toMatch(/skipped\tprices\/lamp/)
 })
 
+test("other devices release the copies that the node has taken before one device's call", async () => {
+  const { shop, ada, bob } = await opened()
+  await writeOn(ada, shop, (client) => client.set('addresses/kai', { town: 'Oslo' }))
+  await writeOn(bob, shop)
+  await sellOffline(ada, 'kai')
+  await shop.burn()
+  const { sync } = await bob.visit(shop)
+  await expect.poll(() => shop.status()).toContain('1 copy is set aside')
+  await ada.visit(shop)
+  await expect.poll(() => sync.state.setAside).toBe(0)
+  await expect.poll(() => shop.status()).toContain('All is well')
+})
+
 test('a user whose permission has a condition gets a lost new entry back before a call', async () => {
   const own = { paths: ['addresses/*'], where: { owner: '{sub}' } }
   const sells = { verbs: ['write'], paths: ['sell/*'] }
