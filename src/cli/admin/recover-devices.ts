@@ -8,7 +8,7 @@ import {
 import { counted, countOf } from '../../core/fleet/format.ts'
 import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
-import { unseenWords } from '../../core/fleet/unseen-devices.ts'
+import { OPEN_THE_APP, unseenWords } from '../../core/fleet/unseen-devices.ts'
 import { shellWord } from '../shell-word.ts'
 
 const POLL_MS = 1000
@@ -153,7 +153,7 @@ function textOf(
         ? 'After a drop, absent devices discard their copies when they connect.'
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
     unseen !== undefined &&
-      `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
+      `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : `${OPEN_THE_APP} Then run this command again.`}`,
     missing !== undefined && `${describeMissing(missing)} ${drop ? COST_OF_MISSING : MAY_RETURN}`,
     drop &&
       report.hasActions &&

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { counted, countOf, sizeWords, spanOf } from '../../core/fleet/format.ts'
-import { unseenWords } from '../../core/fleet/unseen-devices.ts'
+import { OPEN_THE_APP, unseenWords } from '../../core/fleet/unseen-devices.ts'
 import type { FleetOverview } from '../../features/status/overview.ts'
 import { NEARLY_FULL, type Verdict } from '../../features/status/verdict.ts'
 import { AppVersions, sumOf, useDevices } from '../app-versions.tsx'
@@ -75,7 +75,7 @@ export function Overview({ session, status, place, verdict }: OverviewProps) {
         </p>
         {status.unseenDevices && (
           <p>
-            {unseenWords(status.unseenDevices)} Have the app opened on{' '}
+            {unseenWords(status.unseenDevices)} {OPEN_THE_APP} See{' '}
             <a href="#devices">these devices</a>.
           </p>
         )}

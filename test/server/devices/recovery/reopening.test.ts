@@ -159,6 +159,16 @@ test('a node that reopens by itself asks for no look at its due tasks', async ()
   expect(status).not.toContain('mails/*')
 })
 
+test('the restore and the status say that users sign in again, and must not sign out', async () => {
+  const shop = await BackedUpShop.create()
+  await writeOn(deviceOf('ada'), shop)
+  await shop.server.close()
+  const restored = await restoreFrom(shop.to)
+  await shop.startOn(restored.data)
+  for (const text of [restored.stderr, await shop.status(), (await shop.recover()).stdout])
+    expect(text).toContain('sign in again if it asks, without signing out first')
+})
+
 test('a device that has seen calls during an outage of the bucket pauses the reopened node', async () => {
   const shop = await BackedUpShop.create()
   const ada = deviceOf('ada')
