@@ -285,6 +285,8 @@ function remedyFor({ why, code }: ServerFacts['refusedWrites']['named'][number])
     return 'Have the user update the app, repeat the edit, and discard the write.'
   if (code === 'SKERRY_FOLDER_FULL')
     return 'Have the users delete something there, or raise the option quota.stored. Those that were queued offline are then sent again automatically. The user must retry or discard the others.'
+  if (code === 'SKERRY_CALL_IN_DOUBT')
+    return 'Such a call was under way when the node lost data, so it may have run. Check whether its work is there or was mailed. Then have the user discard it, or else retry it.'
   if (code === 'SKERRY_ACTION_FAILED')
     return 'Calls that were queued offline run by themselves once the action works, so users should neither repeat nor discard them. A call that failed at once waits for its user to retry it.'
   return 'If a permission, filter or schema refuses them, fix it, and those that were queued offline are sent again automatically. The user must retry or discard the others.'

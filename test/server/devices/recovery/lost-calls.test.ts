@@ -147,6 +147,7 @@ test.for(['backup', 'snapshot'] as const)(
     await resume(node, '--force')
     const { sync } = await ada.visit(node)
     expect(sync.state.refused).toMatchObject([{ error: { code: 'SKERRY_CALL_IN_DOUBT' } }])
+    await expect.poll(() => node.status()).toMatch(/1 write of ada .*IN_DOUBT.*may have run/)
     await sync.retry()
     await sync.caughtUp()
     expect(await node.state.keys()).not.toContain('seats/a')
@@ -154,6 +155,7 @@ test.for(['backup', 'snapshot'] as const)(
 
     await sync.retry('sell/*')
     await expect.poll(() => node.dataAt('seats/a')).toMatchObject({ number: 2 })
+    await expect.poll(() => node.status()).not.toContain('IN_DOUBT')
   },
 )
 
