@@ -52,7 +52,7 @@ declare module '../../server/feature.ts' {
      */
     sql<Row = Record<string, SqlValue>>(
       statement: string,
-      values?: readonly SqlValue[],
+      values?: readonly (SqlValue | boolean)[],
     ): Promise<Row[]>
   }
 }
@@ -75,7 +75,7 @@ export const transfer: Plugin = {
       name: 'transfer',
       diagnose: nothingToReport,
       members: {
-        async sql<Row>(statement: string, values: readonly SqlValue[] = []) {
+        async sql<Row>(statement: string, values: readonly (SqlValue | boolean)[] = []) {
           const { data } = options
           if (data === undefined) throw skerryError('SQL_FAILED', 'this node has no data directory')
           return inTurn(async () => {

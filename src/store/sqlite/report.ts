@@ -16,7 +16,7 @@ export type SqlValue = string | number | bigint | Uint8Array | null
 export async function runReport<Row>(
   dir: string,
   sql: string,
-  values: readonly SqlValue[],
+  values: readonly (SqlValue | boolean)[],
 ): Promise<Row[]> {
   try {
     assertOneStatement(sql)
@@ -40,12 +40,13 @@ export async function runReport<Row>(
  * Converts values for node:sqlite, which binds every number as a REAL and `NaN` as NULL, and takes an object such as a
  * `Date` for named parameters.
  */
-function toParameters(values: readonly SqlValue[]): SqlValue[] {
+function toParameters(values: readonly (SqlValue | boolean)[]): SqlValue[] {
   if (!Array.isArray(values)) throw new Error('its values must be an array, with one for each ?')
   return Array.from(values, (value: unknown, at) => {
     if (Number.isSafeInteger(value)) return BigInt(value as number)
+    if (typeof value === 'boolean') return BigInt(value)
     if (isSqlValue(value)) return value
-    const types = 'a string, a number other than NaN, a bigint, a Uint8Array or null'
+    const types = 'a string, a number other than NaN, a bigint, a boolean, a Uint8Array or null'
     throw new Error(`its value ${at + 1} must be ${types}`)
   })
 }
