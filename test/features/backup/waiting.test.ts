@@ -93,7 +93,8 @@ test("a device's backlog of 400 calls shares its segments", async () => {
   }
   await expect.poll(passSegments, { timeout: 60_000 }).toBe(400)
   // The watcher asks for one segment after the first calls of a delivery, and the rest share the next.
-  expect(bucket.segmentCount - before).toBeLessThanOrEqual(8)
+  // A release that falls into the beginning of a delivery lets it ask once more.
+  expect(bucket.segmentCount - before).toBeLessThanOrEqual(4 * 3)
 })
 
 test('after 5 s without the bucket, the node goes on and says so, until it has caught up', async () => {
