@@ -1,20 +1,24 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { OutboxHost } from '../../../src/client/offline/outbox/outbox.ts'
-import type { Broadcast, Platform } from '../../../src/client/platform.ts'
+import type { Broadcast, Locks, Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { system } from '../../../src/client/system.ts'
+import { HELLO } from '../greeting.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
-
-// A read of the outbox takes long during a day offline, and no tab can store a write meanwhile.
 
 /** Opens the outboxes of tabs that share a storage. Their messages need no real time. */
 function browser() {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
-  const channels = new Map<Broadcast, (event: { data: unknown }) => void>()
+  const channels = new Map<BroadcastChannel, (event: { data: unknown }) => void>()
   class BroadcastChannel implements Broadcast {
+    readonly name: string
+    constructor(name: string) {
+      this.name = name
+    }
     postMessage(data: unknown): void {
-      for (const [channel, listener] of channels) if (channel !== this) listener({ data })
+      for (const [channel, listener] of channels)
+        if (channel !== this && channel.name === this.name) listener({ data })
     }
     addEventListener(_type: 'message', listener: (event: { data: unknown }) => void): void {
       channels.set(this, listener)
@@ -23,12 +27,14 @@ function browser() {
       channels.delete(this)
     }
   }
-  const platform: Platform = { ...system, globals: { BroadcastChannel } }
+  const { locks } = navigator as { locks: Locks }
+  const platform: Platform = { ...system, globals: { BroadcastChannel, navigator: { locks } } }
+  const name = crypto.randomUUID()
   const store = storeOn()
 
   async function open(host: Partial<OutboxHost> = {}) {
     const outbox = await openOutbox(store, {
-      name: 'app',
+      name,
       platform,
       status: new SyncStatus(() => Promise.resolve(), false),
       ask: vi.fn(),
@@ -44,6 +50,7 @@ function browser() {
 
 const note = (n: number) => [{ op: 'set', path: `notes/${n}`, data: n } as const]
 
+// No tab can store a write while the outbox is read, which takes long after a day offline.
 test('a tab reads the outbox twice for all that another tab writes during its slow read', async () => {
   const { open, store } = browser()
   const writer = await open()
@@ -105,4 +112,30 @@ test('a tab that goes on writing shows the writes of another', async () => {
   await second.refresh()
   expect(second.writes.map(({ path }) => path)).toEqual(['notes/0', 'notes/1'])
   expect(reads).toHaveBeenCalledTimes(1)
+})
+
+test('a tab leaves a backlog to the one that delivers it, until that gets no more answers', async () => {
+  const { open } = browser()
+  const answers: (() => void)[] = []
+  const first = await open({
+    async ask(fields) {
+      await new Promise<void>((resolve) => answers.push(resolve))
+      return JSON.stringify(fields.match(/"stamp":/g)!.map(() => ({ outcome: 'written' })))
+    },
+  })
+  const ask = vi.fn(() => new Promise<string>(() => undefined))
+  const second = await open({ ask })
+  await Promise.all(Array.from({ length: 600 }, (_, n) => first.write(note(n))))
+  const hello = { ...HELLO, time: BigInt(Date.now()) * 1_000_000n }
+  await first.opened(hello)
+  await expect.poll(() => answers).toHaveLength(1)
+  await second.opened(hello)
+  for (let message = 0; message < 4; message++) {
+    await vi.advanceTimersByTimeAsync(8000)
+    answers.shift()!()
+  }
+  await vi.advanceTimersByTimeAsync(8000)
+  expect([first.pending, ask.mock.calls.length]).toEqual([200, 0])
+  await vi.advanceTimersByTimeAsync(20_000)
+  await expect.poll(() => ask).toHaveBeenCalled()
 })
