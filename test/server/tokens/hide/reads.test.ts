@@ -50,6 +50,15 @@ test('a field is hidden only if every permission that accepts the entry hides it
   await expect(ada.patch('firms/x/parts/hose', { cents: 6 })).rejects.toMatchObject(HIDDEN)
 })
 
+test('a permission that shows a field of one entry allows no query by it over the others', async () => {
+  const roles = { ...ROLES, buyer: [hiding(['offer'], { paths: [PUMP] })] }
+  const { node, ada } = await firm({}, { roles, tokens: [tokenFor('ada', 'tech:x', 'buyer')] })
+  await node.state.set('firms/x/parts/hose', { cents: 5 })
+  expect((await ada.get(PUMP))!.data).toMatchObject({ cents: 700 })
+  await expect(ada.list(PARTS, { where: { cents: 5 } })).rejects.toMatchObject(HIDDEN)
+  await expect(ada.count(PARTS, { sum: 'cents' })).rejects.toMatchObject(HIDDEN)
+})
+
 test('a second role shows the fields of its own paths, also to a query on the device', async () => {
   const roles = { ...ROLES, auditor: [hiding(['cents'], { paths: ['firms/*/parts/*'] })] }
   const { node } = await firm({}, { roles, tokens: [tokenFor('ada', 'auditor', 'office:x')] })
