@@ -132,6 +132,8 @@ test('a node that knows devices waits for one of its last run, for 30 s at most'
   await writeOn(ada, shop)
   await shop.server.close()
   await shop.burn()
+  // The bucket may lack plain writes, of which only these devices have copies.
+  expect(shop.server.status().unseenDevices).toBeDefined()
   await writeOn(bob, shop)
   await expect(shop.sell('early')).rejects.toThrow('Try again in half a minute')
   expect(await shop.status()).toContain('No command is needed')
