@@ -115,13 +115,13 @@ test('a batch is judged whole, so entries can be moved within a full folder', as
   await olga.batch([remove('x/sites/a'), set('x/sites/c')])
   await olga.batch([set('x/sites/d'), remove('x/sites/c')])
   await olga.batch([remove('x/sites/*'), set('x/sites/e'), set('x/sites/f')])
-  await olga.set('firms/y/sites/a', 1)
+  await olga.set('firms/xy/sites/a', { name: 'a' })
   for (const writes of [
     [remove('x/sites/e'), remove('x/sites/e'), set('x/sites/g'), set('x/sites/h')],
     [remove('x/sites/e'), set('x/sites/g'), set('x/sites/e')],
     [remove('x/sites/e'), set('x/sites/longer')],
     [remove('x/sites/none'), set('x/sites/g')],
-    [remove('y/sites/a'), set('x/sites/g')],
+    [remove('xy/sites/a'), set('x/sites/g')],
   ])
     expect(await codeOf(olga.batch(writes)), JSON.stringify(writes)).toBe(FULL)
   expect(await listSites(node)).toEqual(['e', 'f'])
