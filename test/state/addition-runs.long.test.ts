@@ -209,21 +209,3 @@ test('a late stocktake is exact after runs that have folded', async () => {
   await deliver(counter, [counter.print([['patch', 'tea', '{"left":9000}']], timeOf(700) + 9n)])
   expect((await state.get('tea'))!.data).toEqual({ left: 9000 - 7299 })
 })
-
-test('an addition that another node has accepted is known, also amid a run', async () => {
-  const env = new ManualEnv()
-  const [first, second] = [await runningNode({}, env), await runningNode({}, env)]
-  const passOn = async () =>
-    second.store.merge([(await first.store.read('tea'))!], { peer: first.store.nodeId })
-  await first.state.set('tea', { left: 0 })
-  env.advance(1000)
-  const till = new Till('a')
-  const sales = Array.from({ length: 80 }, () =>
-    till.print([['add', 'tea', '{"left":-1}']], env.now()),
-  )
-  await first.state.text.deliver(till.client, readMessage(sales.slice(40)))
-  await passOn()
-  const results = await second.state.text.deliver(till.client, readMessage(sales))
-  expect(results).toEqual(sales.map((_, at) => (at < 40 ? 'written' : 'known')))
-  expect((await second.state.get('tea'))!.data).toEqual({ left: -80 })
-})

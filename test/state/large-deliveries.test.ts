@@ -3,6 +3,8 @@ import { MAX_DELIVERED_ITEMS } from '../../src/core/protocol/delivery.ts'
 import { Quota } from '../../src/state/quota.ts'
 import { type ClientWrite, WaitingError } from '../../src/state/writes/client-write.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
+import { runningNode } from '../server/running.ts'
+import { ManualEnv } from './manual-env.ts'
 import { outcomeOf, scene, type SceneOptions } from './scene.ts'
 import { type Call, describeResult, readMessage, Till } from './tills.ts'
 
@@ -103,6 +105,24 @@ test('an addition in a run counts once against those limits, though its batch ru
   const [result] = await state.deliver('a'.repeat(32), items)
   expect(result).toBeInstanceOf(WaitingError)
   expect(await readStock()).toBe('{"left":-150}')
+})
+
+test('an addition that another node has accepted is known, also amid a run', async () => {
+  const env = new ManualEnv()
+  const [first, second] = [await runningNode({}, env), await runningNode({}, env)]
+  const passOn = async () =>
+    second.store.merge([(await first.store.read('tea'))!], { peer: first.store.nodeId })
+  await first.state.set('tea', { left: 0 })
+  env.advance(1000)
+  const till = new Till('a')
+  const sales = Array.from({ length: 80 }, () =>
+    till.print([['add', 'tea', '{"left":-1}']], env.now()),
+  )
+  await first.state.text.deliver(till.client, readMessage(sales.slice(40)))
+  await passOn()
+  const results = await second.state.text.deliver(till.client, readMessage(sales))
+  expect(results).toEqual(sales.map((_, at) => (at < 40 ? 'written' : 'known')))
+  expect((await second.state.get('tea'))!.data).toEqual({ left: -80 })
 })
 
 test('a slow recovery writes all copies that share a timestamp', async () => {
