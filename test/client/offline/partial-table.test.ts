@@ -97,6 +97,19 @@ test('a tab of 0.9.0 erases the stored indexes', async () => {
   expect(await browser.rows()).toEqual([])
 })
 
+test('an entry that a tab of 0.9.0 has saved is listed offline, also after a later save', async () => {
+  const node = await stockedNode()
+  const browser = browserOn(undefined, { keep: [KEPT, 'notes/*'] })
+  await browser.stockUp(node.url)
+  await node.state.set('notes/1', 1)
+  const old = browser.open(node.url, await releasedClient('c1dcbf44'))
+  await old.sync.caughtUp()
+  await old.close()
+  await node.state.patch('articles/1', { left: 8 })
+  await browser.stockUp(node.url)
+  expect(await browser.open().list('notes/*')).toMatchObject([{ path: 'notes/1' }])
+})
+
 test.each(['26987e77', 'f2f22282'])(
   'stored indexes that a tab of %s has outdated give no answer, and go at the next start',
   async (commit) => {
