@@ -8,7 +8,7 @@ import { tokenFileOf } from '../../rules/caller.ts'
 import { logbook } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
 import { outcome, photo, tokenOf } from '../files/scene.ts'
-import { openNode, provider } from './scene.ts'
+import { controlledEffect, openNode, provider } from './scene.ts'
 
 const effect = () => undefined
 const HELD = { dueAt: null }
@@ -95,6 +95,32 @@ test('the examples name only the failed tasks that an operator may read', async 
     const answer = await (await fetch(`${node.url}/_skerry/${route}`, { headers })).text()
     expect(answer).toContain('no mailbox for mails/1')
     expect(answer).not.toContain('mails/2')
+  }
+})
+
+test('only an operator who may read a cancelled task is told of its lost outcome', async () => {
+  const tokenFile = await tokenFileOf({
+    ada: [{ verbs: ['admin', 'monitor', 'read'] }],
+    bob: [{ verbs: ['admin', 'monitor'] }],
+  })
+  const charge = controlledEffect()
+  const run = () => Promise.reject(new Error('no booking for card 4242'))
+  const tasks = { 'charges/*': { effect: charge.effect, run } }
+  const node = await openNode({ tokenFile, tasks })
+  await node.state.set('charges/1', { dueAt: 0 })
+  const charging = await charge.next()
+  await node.state.delete('charges/1')
+  charging.resolve('paid')
+  await node.step(0)
+  const ask = async (name: string, route: string) => {
+    const headers = { authorization: `Bearer ${tokenOf(name)}` }
+    const response = await fetch(`${node.server.url}/_skerry/${route}`, { headers })
+    expect(response.status).toBe(200)
+    return response.text()
+  }
+  for (const route of ['tasks', 'tasks/list', 'status']) {
+    expect(await ask('ada', route)).toContain('card 4242')
+    expect(await ask('bob', route)).not.toMatch(/card 4242|charges\/1/)
   }
 })
 
