@@ -27,6 +27,7 @@ export class SharedWatch implements Watched<ClientError> {
   refusals = 0
   cancelRetry: (() => void) | undefined
   #isUnreachable = false
+  #failureUntilShown: ClientError | undefined
   #copy: Copy
   readonly #parse: ParseData | undefined
   readonly #listeners = new Set<() => void>()
@@ -59,7 +60,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.isForbidden = false
     this.complete = complete
     this.live = live
-    if (live) this.failure = undefined
+    if (live || this.failure === this.#failureUntilShown) this.failure = undefined
     this.notify()
   }
 
@@ -122,6 +123,12 @@ export class SharedWatch implements Watched<ClientError> {
     this.failure = error
     this.live = false
     this.notify()
+  }
+
+  /** Fails until there is a value, even one that is not live. */
+  failUntilShown(error: ClientError): void {
+    this.#failureUntilShown = error
+    this.fail(error)
   }
 
   /** Ends a failure with this code, whose cause has gone. */

@@ -5,6 +5,7 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { photo, tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { ADA, article, browserOn, FEW_BLOCKS, KEPT, reading, stockedNode } from './catalogue.ts'
 import { loadFrozen } from './frozen.ts'
@@ -50,6 +51,24 @@ test('narrower permissions remove the entries from the disk even if their load f
   await tab.sync.caughtUp()
   await tab.close()
   expect(toText(await browser.rows())).not.toContain('articles/1')
+})
+
+test("watches show the device's entries even if the node refuses the token before they are loaded", async () => {
+  const browser = browserOn(undefined, ADA)
+  await browser.stockUp((await stockedNode(await reading({}))).url)
+  const restored = await runningNode({
+    tokenFile: await tokenFileOf({ bob: [{ verbs: ['read'] }] }),
+  })
+  const { tab, blocks } = browser.observed(restored.url)
+  void blocks.stall()
+  const next = vi.fn()
+  const watches = [tab.watch('articles/1', next), tab.watchCount(KEPT), tab.watch('notes/1')]
+  await expect.poll(() => tab.sync.state.lastError?.status).toBe(401)
+  blocks.resume()
+  await expect
+    .poll(() => watches.map(({ failure }) => failure?.status))
+    .toEqual([undefined, undefined, 401])
+  expect(next.mock.lastCall?.[0]).toMatchObject({ data: article(1) })
 })
 
 test('a change of user during a load empties the watches and the refused writes at once', async () => {
