@@ -72,8 +72,12 @@ export const GUARDS = {
     ],
   },
   deliveries: {
-    files: ['src/state/writes/delivery.ts', 'src/core/merge/late-write.ts'],
-    tests: ['test/state/{delivery,grouped-delivery,late-writes}.test.ts'],
+    files: [
+      'src/state/writes/delivery.ts',
+      'src/core/merge/late-write.ts',
+      'src/store/commit/addition-runs.ts',
+    ],
+    tests: ['test/state/{delivery,grouped-delivery,large-deliveries,late-writes}.test.ts'],
   },
   imports: {
     files: [
@@ -91,8 +95,12 @@ export const GUARDS = {
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
   },
   tasks: {
-    files: ['src/state/rules/tasks.ts', 'src/features/tasks/{doubt,entries,ending,runner}.ts'],
-    tests: ['test/features/tasks/{cron,guards,losses,running}.test.ts'],
+    files: [
+      'src/state/rules/tasks.ts',
+      'src/features/tasks/{doubt,entries,ending,runner}.ts',
+      'src/features/tasks/server/routes.ts',
+    ],
+    tests: ['test/features/tasks/{cron,guards,losses,operating,running}.test.ts'],
   },
   presence: {
     files: ['src/features/presence/server/access.ts'],
@@ -302,9 +310,13 @@ export const GUARDS = {
     tests: ['test/store/deliveries.test.ts'],
   },
   devices: {
-    files: ['src/client/offline/replica/eviction.ts', 'src/client/offline/session/takeover.ts'],
+    files: [
+      'src/client/offline/replica/{eviction,summary}.ts',
+      'src/client/offline/session/takeover.ts',
+    ],
     tests: [
       'test/client/offline/{table,storage,file-store,device,erase,takeover,takeover-steps,sign-out,stranded}.test.ts',
+      'test/client/offline/partial-table.test.ts',
     ],
   },
 }
