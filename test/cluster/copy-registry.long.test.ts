@@ -1,13 +1,16 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type ConsumedEvent, generateKey } from '../../src/events.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { withPostgres } from '../features/postgres/scene.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
+import { testCopiesTo } from './copy-registry.ts'
 import { reportedLosses } from './former-keepers.ts'
 import { PacedEnv } from './leases.ts'
 
 const postgres = withPostgres()
+
+describe('a copy to PostgreSQL', () => testCopiesTo(postgres))
 
 test('a shared consumer continues after the move of its registry, and a member that is down still counts', async () => {
   const time = new PacedEnv()

@@ -1,66 +1,21 @@
 // A follower that has never synced can't tell that an entry is missing. Each way to ask is tried here.
-import { expect, onTestFinished, test } from 'vitest'
-import { type ClientOptions, defineAction, runAction } from '../../src/client.ts'
-import type { Env } from '../../src/core/env.ts'
-import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
-import { machineEnv } from '../../src/server/machine/env.ts'
-import { RECORD } from '../../src/store/records.ts'
-import { GRACE_MS } from '../../src/sync/first-sync.ts'
+import { expect, test } from 'vitest'
+import type { ClientOptions } from '../../src/client.ts'
+import type { Server } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { connected, untilOnline } from '../client/connected.ts'
 import { lineTo, NOWHERE } from '../client/offline/tablet.ts'
-import { releasedBuild } from '../released/builds.ts'
-import { runningNode } from '../server/running.ts'
 import { Caller, tokenFileOf } from './caller.ts'
-
-const NOT_SYNCED = 'SKERRY_NOT_SYNCED'
-const SEED = { vat: 0 }
-const ONLY_NEW = { ifNoneMatch: '*' }
-
-const seed = defineAction()({
-  run: async (read) =>
-    (await read.get('settings')) ? [] : [{ op: 'set', path: 'settings', data: SEED }],
-})
-
-const actions: ServerOptions['actions'] = {
-  'seed/*': seed,
-  'create/*': { run: () => [{ op: 'set', path: 'settings', data: SEED, ...ONLY_NEW }] },
-  'book/*': { run: (_read, _args, { id }) => [{ op: 'set', path: `bookings/${id}`, data: 1 }] },
-}
-
-/** Creates a clock on which the timers of the grace period's length run out only by `endGrace`. */
-function holdGrace() {
-  const held = new Set<() => void>()
-  const env: Env = {
-    ...machineEnv,
-    setTimer(delayMs, callback) {
-      if (delayMs !== GRACE_MS) return machineEnv.setTimer(delayMs, callback)
-      const run = () => held.delete(run) && callback()
-      held.add(run)
-      return () => held.delete(run)
-    },
-  }
-  return { env, endGrace: () => [...held].forEach((run) => run()) }
-}
-
-/** Starts a follower whose reads no longer wait for its first sync. */
-async function followerAfterGrace(options: ServerOptions): Promise<Server> {
-  const { env, endGrace } = holdGrace()
-  const node = await runningNode(options, env)
-  endGrace()
-  return node
-}
-
-/** An office with settings, and a new shop whose line to it is cut. */
-async function unlinkedShop(options: ServerOptions = {}, officeOptions: ServerOptions = {}) {
-  const office = await runningNode(officeOptions)
-  await office.state.set('settings', { vat: 25 })
-  const line = await lineTo(office)
-  line.cut()
-  const shop = await followerAfterGrace({ leader: line.url, ...options })
-  return { office, line, shop }
-}
+import {
+  NOT_SYNCED,
+  SEED,
+  ONLY_NEW,
+  actions,
+  followerAfterGrace,
+  unlinkedShop,
+  untilSynced,
+} from './new-follower-scene.ts'
 
 async function online(node: Server, options?: ClientOptions) {
   const client = connected(node.url, options)
@@ -116,13 +71,6 @@ const WAYS: Record<string, (shop: Server) => Promise<unknown>> = {
     rest(shop, '_skerry/batch', { method: 'POST', body: JSON.stringify(creation) }),
 }
 
-/** Resolves to the entry at a path, or to the code of the error. */
-const tryGet = ({ state }: Server, path: string) =>
-  state.get(path).catch(({ code }: { code: string }) => code)
-
-const untilSynced = (node: Server) =>
-  expect.poll(() => tryGet(node, 'missing'), { timeout: 20_000 }).toBeNull()
-
 test('no interface says that an entry is missing before the first sync, so no seed replaces it', async () => {
   const { office, line, shop } = await unlinkedShop({ actions })
   for (const [way, ask] of Object.entries(WAYS))
@@ -136,42 +84,6 @@ test('no interface says that an entry is missing before the first sync, so no se
   for (const node of [office, shop])
     expect((await node.state.get('settings'))?.data).toEqual({ vat: 25 })
   await shop.state.set('notes', 1, ONLY_NEW)
-})
-
-test('reads right after the start of a new follower wait for its first sync', async () => {
-  const office = await runningNode()
-  await office.state.set('rates/vat', 25)
-  const { state } = await runningNode({ leader: office.url }, holdGrace().env)
-  const reads = [
-    state.get('rates/vat'),
-    state.list('rates/*'),
-    state.count('rates/*'),
-    state.keys('rates/*'),
-    state.list('sales/*'),
-  ]
-  expect(await Promise.all(reads)).toMatchObject([
-    { data: 25 },
-    [{ data: 25 }],
-    { count: 1 },
-    ['rates/vat'],
-    [],
-  ])
-})
-
-test('a new follower takes plain writes, and answers for its own entries and patterns', async () => {
-  const keys = { key: ['sales/*', 'book/*', 'bookings/*'], pushKey: ['log/*'], localKey: ['own/*'] }
-  const { shop } = await unlinkedShop({ ...keys, actions })
-  await shop.state.set('sales/1', 280)
-  await shop.state.push('book/*', {})
-  expect((await shop.state.get('sales/1'))?.data).toBe(280)
-  await expect(shop.state.set('sales/1', 0, ONLY_NEW)).rejects.toMatchObject({ status: 412 })
-  const paths = ['sales/2', 'log/1', 'own/1', 'unshared']
-  const answers = await Promise.all(paths.map((path) => tryGet(shop, path)))
-  expect(answers).toEqual([NOT_SYNCED, null, null, null])
-  const [sale] = await shop.state.list('sales/*')
-  expect(sale!.data).toBe(280)
-  expect(await shop.state.list('sales/*', { after: sale })).toEqual([])
-  expect(await shop.state.list('log/*')).toEqual([])
 })
 
 test('a device that keeps a list follows its deletes at a new follower', async () => {
@@ -223,93 +135,4 @@ test('a hidden entry gets the error of a missing one', async () => {
   const missing = await ada.ask('GET', '/wages/2')
   expect(missing).toContain(NOT_SYNCED)
   expect(await ada.ask('GET', '/wages/1')).toBe(missing.replace('wages/2', 'wages/1'))
-})
-
-test('a queued call stays pending until the first sync, and then sees the entry', async () => {
-  const { office, line, shop } = await unlinkedShop({ actions })
-  const toShop = await lineTo(shop)
-  const till = connected(toShop.url, { offline: true })
-  await untilOnline(till)
-  toShop.cut()
-  await untilOnline(till, false)
-  await till.set('sales/1', 280)
-  await runAction(till, 'seed/*', seed, {})
-  toShop.heal()
-  await expect.poll(() => till.sync.state.lastError?.code, { timeout: 20_000 }).toBe(NOT_SYNCED)
-  expect(till.sync.state).toMatchObject({ pending: 1, refused: [] })
-  line.heal()
-  await expect.poll(() => till.sync.state.pending, { timeout: 20_000 }).toBe(0)
-  expect(till.sync.state).toMatchObject({ refused: [], lastError: undefined })
-  expect((await office.state.get('settings'))?.data).toEqual({ vat: 25 })
-})
-
-/** Runs a follower on a data directory until `work` has ended. */
-async function runOn(
-  options: ServerOptions,
-  work: (node: Server) => unknown,
-  create = createServer,
-) {
-  const { env, endGrace } = holdGrace()
-  const node = await create({ port: 0, ...options }, env)
-  onTestFinished(() => node.close())
-  await node.listen()
-  endGrace()
-  await work(node)
-  await node.close()
-}
-
-test('a follower that has synced never refuses again, and one that has not does after a restart', async () => {
-  const office = await runningNode()
-  const data = scratchDir()
-  for (let start = 0; start < 2; start++)
-    await runOn({ data, leader: NOWHERE }, async (shop) => {
-      await shop.state.set('sales/1', 280)
-      expect(await tryGet(shop, 'missing')).toBe(NOT_SYNCED)
-    })
-  await runOn({ data, leader: office.url }, untilSynced)
-  const unlistening = await createServer({ data, leader: NOWHERE })
-  onTestFinished(() => unlistening.close())
-  expect(await tryGet(unlistening, 'missing')).toBeNull()
-})
-
-test.each([
-  ['with its record', true],
-  ['without a heartbeat since', false],
-])('a follower that has synced under 0.9.0, %s, never refuses', async (_, isRecorded) => {
-  const office = await runningNode()
-  const options = { data: scratchDir(), leader: office.url, waitForSync: true }
-  const sync = async (shop: Server) => {
-    await expect.poll(async () => (await fetch(`${shop.url}/readyz`)).status).toBe(200)
-    if (!isRecorded) await shop.store.saveNotes([{ name: RECORD.synced }])
-  }
-  await runOn(options, sync, (await releasedBuild('c1dcbf44')).createServer)
-  await office.close()
-  const leader = isRecorded ? NOWHERE : options.leader
-  await runOn({ ...options, leader }, async (shop) =>
-    expect(await tryGet(shop, 'missing')).toBeNull(),
-  )
-})
-
-test('a pattern with a leader of its own waits for that leader, also after a restart', async () => {
-  const [office, depot] = [await runningNode(), await runningNode()]
-  const line = await lineTo(depot)
-  line.cut()
-  const keyLeader = { 'stock/*': line.url }
-  const options = { data: scratchDir(), leader: office.url, key: 'missing', keyLeader }
-  for (let start = 0; start < 2; start++)
-    await runOn(options, async (shop) => {
-      await untilSynced(shop)
-      expect(await tryGet(shop, 'stock/tea')).toBe(NOT_SYNCED)
-    })
-  line.heal()
-  await runOn(options, (shop) => expect.poll(() => tryGet(shop, 'stock/tea')).toBeNull())
-})
-
-test('the first pull by the pivot protocol ends the wait', async () => {
-  const shared = { key: ['settings', 'missing'], nativeLink: false }
-  const { line, shop } = await unlinkedShop(shared, shared)
-  expect(await tryGet(shop, 'settings')).toBe(NOT_SYNCED)
-  line.heal()
-  await untilSynced(shop)
-  expect((await shop.state.get('settings'))?.data).toEqual({ vat: 25 })
 })

@@ -19,3 +19,5 @@ export async function expectSameAnswers(client: Client, { state }: Server): Prom
     expect(await state.list('articles/*', query)).toMatchObject(found)
   }
 }
+
+export const namesIn = ({ sync }: Client) => Object.keys(sync.state.kept ?? {})

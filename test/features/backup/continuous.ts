@@ -1,7 +1,8 @@
-import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { expect } from 'vitest'
+import type { Header } from '../../../src/features/backup/continuous/catalog.ts'
 import type { BackupOptions, Server, ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -101,3 +102,6 @@ export async function createKeyPair() {
   writeFileSync(identity, secret)
   return { identity, encryptTo: await identityToRecipient(secret) }
 }
+
+export const listWaits = (node: SendingNode) =>
+  node.objects(/run\.json$/).map((file) => (JSON.parse(readFileSync(file, 'utf8')) as Header).wait)

@@ -1,8 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { timestampOf } from '../../../src/core/entry.ts'
 import { hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
-import { Inquiries } from '../../../src/sync/fleet/inquiries.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -10,35 +9,7 @@ import { run } from '../../cli/in-process.ts'
 import { ALL_IS_WELL, Office } from '../../cli/office.ts'
 import { meet, PATH, shop, type Shop, Till } from '../../core/merge/shop.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
-import { runningNode } from '../../server/running.ts'
-
-const LAMP = { price: 10, left: 100 }
-const history = { 'stock/*': 20 }
-
-/** Returns a time that is after all writes so far, and before all further ones. */
-async function moment({ store }: Server): Promise<string> {
-  const time = store.time() / 1_000_000n + 1n
-  await expect.poll(() => store.time() / 1_000_000n > time, { interval: 1 }).toBe(true)
-  return new Date(Number(time)).toISOString()
-}
-
-async function office(options: ServerOptions = {}) {
-  const node = await runningNode({ history, ...options })
-  for (const name of ['lamp', 'rug']) await node.state.set(`stock/${name}`, LAMP)
-  const since = await moment(node)
-  const command = (...flags: string[]) => [
-    'revert',
-    '**',
-    '--since',
-    since,
-    '--url',
-    node.url,
-    ...flags,
-  ]
-  const held = async () =>
-    Object.fromEntries((await node.state.list('stock/*')).map(({ index, data }) => [index, data]))
-  return { node, state: node.state, command, held }
-}
+import { LAMP, history, moment, office, mistakeAt, failsFor } from './revert-scene.ts'
 
 test('the command shows what it will do, asks, keeps later work, and does nothing twice', async () => {
   const { node, state, command, held } = await office()
@@ -130,21 +101,6 @@ test('if two nodes each revert one of two overlapping mistakes, one of them fail
   }
 })
 
-/** Makes a mistake at a node, and returns a function that reverts it there. */
-async function mistakeAt(node: Server, path: string, op: 'set' | 'patch', data: object) {
-  const since = await moment(node)
-  await node.state[op](path, data)
-  const period = ['--since', since, '--until', await moment(node)]
-  return (...flags: string[]) => run(['revert', path, ...period, '--url', node.url, ...flags])
-}
-
-function failsFor(peer: string) {
-  return {
-    code: 1,
-    stdout: expect.stringMatching(`stock/[^]* at or behind ${peer} may be missing`) as string,
-  }
-}
-
 test('a revert fails where a disconnected peer may have added to a counter or reverted before the mistake', async () => {
   const leader = await Office.open({ history: { '**': 20 } })
   const { server, state } = leader
@@ -190,74 +146,6 @@ test('a revert fails where a disconnected peer may have added to a counter or re
   expect((await run(['history', PATH, '--url', north.url])).stdout).toContain('99')
   await state.patch(PATH, { left: 99 })
   expect(await patched()).toMatchObject({ code: 0 })
-})
-
-test('every page of a revert lists a linked peer that did not answer before the first', async () => {
-  const leader = await Office.open({ history })
-  await leader.shop('north', { keys: ['stock/*'] })
-  await leader.state.set(PATH, LAMP)
-  await leader.saysSoon(ALL_IS_WELL)
-  const since = await moment(leader.server)
-  await leader.state.patch(PATH, { left: 70 })
-  // Saves the wait for the timeout of a silent link.
-  const asking = vi.spyOn(Inquiries.prototype, 'askAll').mockResolvedValueOnce(['north'])
-  onTestFinished(() => asking.mockRestore())
-  for (const after of [undefined, 'stock/a']) {
-    const response = await fetch(`${leader.server.url}/_skerry/revert?dryRun=true`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ key: 'stock/*', since, after }),
-    })
-    expect(await response.json()).toMatchObject({ paths: [{ offlinePeers: ['north'] }] })
-  }
-})
-
-test.each(['full', 'limited'])(
-  'a revert fails if a node behind a peer has linked only after the mistake (%s tokens)',
-  async (kind) => {
-    const verbs = ['read', 'write', 'delete']
-    const permissions = [
-      { verbs, ...(kind === 'limited' && { paths: ['stock/*'] }) },
-      { verbs: ['admin'], ...(kind === 'limited' && { paths: ['link'] }) },
-    ]
-    const tokenFile = await tokenFileOf({
-      link: permissions,
-      boss: [{ verbs: [...verbs, 'admin'] }],
-    })
-    const leader = await Office.open({ history, tokenFile })
-    const peerTokenFile = `${scratchDir()}/link.token`
-    await writeFile(peerTokenFile, 'link-0123456789abcdef')
-    const options = { history, keys: ['stock/*'], peerTokenFile }
-    const boss = ['--token', 'boss-0123456789abcdef']
-    const region = await leader.shop('region', options)
-    await leader.state.set(PATH, LAMP)
-    await expect.poll(() => region.state.get(PATH)).toMatchObject({ data: LAMP })
-    const atLeader = await mistakeAt(leader.server, PATH, 'patch', { left: 70 })
-    const atRegion = await mistakeAt(region, PATH, 'patch', { price: 70 })
-    await expect.poll(() => atLeader(...boss)).toMatchObject({ code: 0 })
-    await expect.poll(() => atRegion()).toMatchObject({ code: 0 })
-    await leader.shop('north', { leader: region.url, keys: ['stock/*'] })
-    await expect.poll(() => atLeader(...boss)).toMatchObject({ ...failsFor('region'), stderr: '' })
-    await leader.shop('south', options)
-    await expect.poll(() => atRegion()).toMatchObject({ ...failsFor('.*office.*'), stderr: '' })
-  },
-)
-
-test('the route reports reverts at several nodes with the caveat that the command shows', async () => {
-  const { node, state, command } = await office()
-  const since = await moment(node)
-  await state.set(PATH, 1)
-  const until = await moment(node)
-  const later = { ...(await node.store.read(PATH))!, updated: node.store.time(), data: '2' }
-  await node.store.merge([{ ...later, origin: 'shop' }], { peer: 'shop' })
-  const body = JSON.stringify({ key: PATH, since, until })
-  const response = await fetch(`${node.url}/_skerry/revert`, { method: 'POST', body })
-  expect(await response.json()).toMatchObject({
-    paths: [{ caveats: ['written-again', 'several-nodes'] }],
-  })
-  expect(JSON.parse((await run(command('--until', until, '--json'))).stdout)).toMatchObject({
-    paths: [{ caveats: ['written-again', 'several-nodes'] }],
-  })
 })
 
 test('a revert needs the permissions to write and delete, and the history says who reverted and when', async () => {

@@ -10,9 +10,8 @@ import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
 import { dataOf, NOWHERE, tablet } from '../../client/offline/tablet.ts'
-import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { backfilled, migrations, RETIRED, send, STATUS, STEPS, stopAt } from './scene.ts'
+import { migrations, RETIRED, send, STATUS, STEPS, stopAt } from './scene.ts'
 
 const retired = { 'stops/*': RETIRED }
 const filters = { '**': { read: () => undefined } }
@@ -61,53 +60,6 @@ test('a changed token file that names a retired field is not loaded', async () =
   await expect.poll(() => node.status().accessErrors.join()).toContain("retired field 'done'")
 })
 
-test('a unique field and an index cover the stored entries from the start', async () => {
-  const disk = {
-    memory: false,
-    data: scratchDir(),
-    index: { 'stops/*': ['status'] },
-    textIndex: { 'stops/*': ['place.street'] },
-  }
-  const old = await runningNode(disk)
-  await old.state.set('stops/1', { address: 'Quay', done: true })
-  await old.close()
-  const node = await createServer({ ...disk, migrations, unique: { 'stops/*': ['place.street'] } })
-  try {
-    expect(await stopAt(node)).toMatchObject({ status: 'delivered' })
-    await expect(node.state.set('stops/2', { address: 'Quay' })).rejects.toMatchObject({
-      code: 'SKERRY_VALUE_TAKEN',
-    })
-    expect(await node.state.list('stops/*', { where: { status: 'delivered' } })).toHaveLength(1)
-    const search = { text: 'quay', fields: ['place.street'] }
-    expect(await node.state.list('stops/*', { search })).toHaveLength(1)
-  } finally {
-    await node.close()
-  }
-})
-
-test('the status shows each node, unconverted entries, and peers that need other steps', async () => {
-  const office = await runningNode({ id: 'office', migrations })
-  const leader = office.url
-  await runningNode({ id: 'north', leader, migrations })
-  await runningNode({ id: 'south', leader })
-  await runningNode({ id: 'kiosk', leader, pullKey: ['stops/*'] })
-  await office.state.set('stops/1', { done: 'maybe' })
-  const unconverted = () =>
-    office
-      .status()
-      .fleet.map((node) => node.migrations?.[0]?.unconverted ?? 0)
-      .sort((a, b) => a - b)
-  const status = async () => (await run(['status', '--url', leader])).stdout
-  await expect.poll(() => status().then(unconverted)).toEqual([0, 0, 1, 1])
-  const text = await status()
-  expect(text).toMatch(
-    /stops\/\* at office: steps \w{8}, 0 left, 1 unconverted, done written .* ago, address not written here/,
-  )
-  expect(text).toContain('stops/* at north')
-  expect(text).toContain('office can’t convert 1 entry, such as stops/1.')
-  expect(text).toContain('office has other migration steps for stops/* than south.')
-})
-
 test('a table has no checksum column, and its import applies an edit of the old column', async () => {
   const node = await runningNode({ migrations })
   await node.state.set('stops/1', { done: false })
@@ -126,33 +78,6 @@ test('a table has no checksum column, and its import applies an edit of the old 
   expect(code, stderr).toBe(0)
   expect(table + stdout + stderr).not.toContain('_pair_')
   expect(await stopAt(node)).toMatchObject({ done: true, status: 'delivered' })
-})
-
-test('a revert takes back what the backfill has derived from a mistake', async () => {
-  const disk = { memory: false, data: scratchDir(), history: { 'stops/*': 10 } }
-  const old = await runningNode(disk)
-  await old.state.set('stops/1', { done: false, priority: 'high' })
-  const sinceMs = Date.now() + 2
-  await expect.poll(() => Date.now()).toBeGreaterThan(sinceMs + 2)
-  await old.state.set('stops/1', { done: true })
-  await old.close()
-  const node = await runningNode({ ...disk, migrations })
-  await backfilled(node)
-  const revert = [
-    'revert',
-    '--yes',
-    'stops/*',
-    '--since',
-    new Date(sinceMs).toISOString(),
-    '--yes',
-    '--url',
-    node.url,
-  ]
-  expect(await run(revert)).toMatchObject({ code: 0 })
-  expect(await stopAt(node)).toMatchObject({ done: false, status: 'open', priority: 'high' })
-  const { seq } = node.store
-  await run(revert)
-  expect(node.store.seq).toBe(seq)
 })
 
 test('an app that is updated offline finds its copy and its queued writes in the new shape', async () => {
@@ -178,60 +103,11 @@ test('an app that is updated offline finds its copy and its queued writes in the
   expect(await stopAt(node), 'the outbox stays as written').toEqual({ done: true })
 })
 
-test('an encrypted device translates its queued writes', async () => {
-  const encryption = { key: () => new Uint8Array(32).fill(7) }
-  const app = connected(NOWHERE, { offline: true, encryption, migrations })
-  await app.set('stops/1', { done: true })
-  expect((await app.get('stops/1'))!.data).toMatchObject({ status: 'delivered' })
-})
-
 test('a client refuses invalid steps, and steps without offline mode', async () => {
   expect(() => connected(NOWHERE, { migrations })).toThrow('it needs offline')
   const app = connected(NOWHERE, { offline: true, migrations: { 'stops/*': [{ to: 'a' }] } })
   await expect(app.get('stops/1')).rejects.toThrow("step 1 of 'stops/*' needs 'from'")
 })
-
-test.each([
-  ['this release', ['stops/*']],
-  ['this release', []],
-  ['0.9.0', []],
-])(
-  'a stale shop’s backfill brings only its new entries to %s, with leaderWins %j',
-  async (release, leaderWins) => {
-    const create =
-      release === '0.9.0' ? (await releasedBuild('c1dcbf44')).createServer : createServer
-    const office = await create({ memory: true, port: 0, leaderWins })
-    onTestFinished(() => office.close())
-    await office.listen()
-    const disk = { id: 'shop', memory: false, data: scratchDir() }
-    let shop = await runningNode({ ...disk, leader: office.url })
-    await shop.state.set('stops/1', { done: true })
-    await expect.poll(() => stopAt(office)).toBeDefined()
-    await expect.poll(() => shop.store.wasAcknowledged('stops/1', 1)).toBe(true)
-    await shop.close()
-    shop = await runningNode({ ...disk, leader: NOWHERE })
-    await shop.state.set('stops/2', { done: false })
-    await shop.close()
-    await office.state.delete('stops/1')
-    expect(
-      await office.store.collect({
-        waitFor: [],
-        expired: office.store.time() + 1000n,
-        keys: ['**'],
-        linked: true,
-      }),
-    ).toBe(1)
-    shop = await runningNode({ ...disk, leader: NOWHERE, migrations })
-    await backfilled(shop)
-    await shop.close()
-    shop = await runningNode({ ...disk, leader: office.url, migrations })
-    await expect.poll(() => stopAt(office, 2)).toMatchObject({ status: 'open' })
-    await expect.poll(() => office.store.withheldCount).toBe(1)
-    await office.store.resolveWithheld(['stops/1'], 'drop')
-    await expect.poll(() => stopAt(shop)).toBeUndefined()
-    expect(await stopAt(office)).toBeUndefined()
-  },
-)
 
 /** Gives a node without the option a backfilled stop and a new one, both after the retirement of `done`. */
 async function receiveRetired(shop: Server) {

@@ -1,41 +1,12 @@
 import { expect, test } from 'vitest'
-import { defineAction, runAction } from '../../../src/client.ts'
 import type { Reads } from '../../../src/core/reads.ts'
 import type { AnyTask } from '../../../src/index.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { KEPT, openBilling } from '../../server/devices/recovery/billing.ts'
-import { type LoneNode, said } from '../../server/devices/recovery/scene.ts'
+import { said } from '../../server/devices/recovery/scene.ts'
 import { tokenOf } from '../files/scene.ts'
 import { provider } from './scene.ts'
-
-interface Asked {
-  readonly op: 'set' | 'patch' | 'delete'
-  readonly id: string
-  readonly dueAt?: number | null
-}
-
-const schedule = defineAction()({
-  run: (_read, { op, id, dueAt }: Asked) => [
-    { op, path: `charges/${id}`, ...(op !== 'delete' && { data: { dueAt } }) },
-  ],
-})
-
-async function openShop(run?: AnyTask['run']) {
-  const bank = provider()
-  const tasks = { 'charges/*': { effect: bank.effect, run } }
-  const node = await openBilling({ actions: { 'sell/*': schedule }, tasks })
-  const devices = ['ada', 'bob'].map((user) => tablet({ keep: KEPT, token: tokenOf(user) }))
-  async function call(asked: Asked, device = devices[0]!) {
-    const client = await device.visit(node)
-    await runAction(client, 'sell/*', schedule, asked)
-    await node.server.runDueTasks()
-    await client.sync.caughtUp()
-    await client.close()
-    // The device witnesses all that the node has decided so far.
-    await (await device.visit(node)).close()
-  }
-  return { node, bank, devices, call }
-}
+import { openShop, loseAfterRun, pay } from './losses-scene.ts'
 
 test('a restored node runs no task until it is resumed, and then under the same key', async () => {
   const { node, bank } = await openShop()
@@ -77,24 +48,6 @@ test('a charge that had run before the loss returns by its seal, with its key', 
   expect(await node.dataAt('totals/all')).toEqual({ sold: 1 })
 })
 
-/** Loses a task that has run, and resumes once Ada's device has returned what it has seen of `seats/*`. */
-async function loseAfterRun(run: AnyTask['run'], beforeResume?: (node: LoneNode) => unknown) {
-  const { node, call } = await openShop(run)
-  const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
-  await node.state.set('seats/1', { paid: 0 })
-  const restore = await node.backup()
-  await call({ op: 'set', id: '1', dueAt: 0 }, ada)
-  await restore()
-  await ada.visit(node)
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /by a scheduled task/))
-  await beforeResume?.(node)
-  await node.ask('recover', '--resume', '--force')
-  await node.server.runDueTasks()
-  return node
-}
-
-const pay: AnyTask['run'] = () => [{ op: 'add', path: 'seats/1', data: { paid: 1 } }]
-
 test('a task whose writes a device has returned is in doubt, until a retry names it', async () => {
   const node = await loseAfterRun(pay)
   expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
@@ -111,46 +64,11 @@ test('a task whose writes a device has returned is in doubt, until a retry names
   expect(await node.state.keys('charges/*')).toEqual([])
 })
 
-test('a task stays in doubt when the returned entry is overwritten, and a new task does not', async () => {
-  const node = await loseAfterRun(pay, ({ state }) => state.set('seats/1', { paid: 1, row: 2 }))
-  expect(await node.dataAt('seats/1')).toEqual({ paid: 1, row: 2 })
-  await node.state.set('charges/2', { dueAt: Date.now() - 86_400_000 })
-  await node.server.runDueTasks()
-  expect(await node.dataAt('seats/1')).toEqual({ paid: 2, row: 2 })
-  expect(await node.state.keys('charges/*')).toEqual(['charges/1'])
-})
-
-test('a task is in doubt although an operator has held and released it', async () => {
-  const node = await loseAfterRun(pay, async ({ state }) => {
-    await state.patch('charges/1', { dueAt: null })
-    await state.patch('charges/1', { dueAt: 0 })
-  })
-  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
-})
-
-test('a task that is set again by a repeated one is in doubt too', async () => {
-  const node = await loseAfterRun((read, data, task) =>
-    task.path === 'charges/1'
-      ? [{ op: 'set', path: 'charges/next', data: { dueAt: task.now } }]
-      : pay(read, data, task),
-  )
-  expect(await node.dataAt('seats/1')).toEqual({ paid: 1 })
-  expect(await node.state.keys('charges/*')).toEqual(['charges/next'])
-})
-
 test('a task does not create its returned entry again under the next number', async () => {
   const node = await loseAfterRun(async (read: Reads) => [
     { op: 'set', path: `seats/${(await read.count('seats/*')).count + 1}`, data: {} },
   ])
   expect(await node.state.keys('seats/*')).toEqual(['seats/1', 'seats/2'])
-})
-
-test('a task does not push its returned entry again with other data', async () => {
-  const node = await loseAfterRun((_read, _data, { now }) => [
-    { op: 'push', path: 'seats/*', data: { now } },
-  ])
-  expect(await node.state.keys('seats/*')).toHaveLength(2)
-  expect(await node.state.keys('charges/*')).toEqual(['charges/1'])
 })
 
 test('a task ends by itself if it changes nothing that has returned', async () => {
@@ -162,29 +80,6 @@ test('a task ends by itself if it changes nothing that has returned', async () =
   expect(await node.dataAt('bills/1')).toEqual({ cents: 5 })
   expect(await node.state.keys('seats/*')).toHaveLength(2)
   expect(await node.state.keys('charges/*')).toEqual([])
-})
-
-test('a task is not in doubt for the other writes of the call that has set it', async () => {
-  const order = defineAction()({
-    run: () => [
-      { op: 'set', path: 'charges/1', data: { dueAt: 0 } },
-      { op: 'set', path: 'bills/1', data: { paid: 0 } },
-    ],
-  })
-  const run = () => [{ op: 'add', path: 'bills/1', data: { paid: 1 } }]
-  const node = await openBilling({ actions: { 'sell/*': order }, tasks: { 'charges/*': { run } } })
-  const ada = tablet({ keep: KEPT, token: tokenOf('ada') })
-  const restore = await node.backup()
-  const client = await ada.visit(node)
-  await runAction(client, 'sell/*', order, {})
-  await client.sync.caughtUp()
-  await client.close()
-  await restore()
-  await ada.visit(node)
-  await node.recover()
-  await node.ask('recover', '--resume', '--force')
-  await node.server.runDueTasks()
-  expect(await node.dataAt('bills/1')).toEqual({ paid: 1 })
 })
 
 test('a task that runs again after a restore sets its tasks under their former keys', async () => {

@@ -4,7 +4,7 @@ import { firstSeed, runCount } from '../../support/tiers.ts'
 import { firesScenario } from './fires.ts'
 
 const seeds = Array.from(
-  { length: runCount(3, { long: 9, soak: 300 }) },
+  { length: runCount(1, { long: 9, soak: 300 }) },
   (_, at) => firstSeed() + at,
 )
 

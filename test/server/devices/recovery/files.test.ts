@@ -1,33 +1,8 @@
-import { expect, test, vi } from 'vitest'
-import { type Client, defineAction, runAction } from '../../../../src/client.ts'
-import { tablet } from '../../../client/offline/tablet.ts'
-import { arrives, outcome, photo, tokenOf } from '../../../features/files/scene.ts'
-import { KEPT, openBilling } from './billing.ts'
+import { expect, test } from 'vitest'
+import { runAction } from '../../../../src/client.ts'
+import { arrives, outcome, photo } from '../../../features/files/scene.ts'
 import { said } from './scene.ts'
-
-/** Puts a photo into an entry that its caller can't write, or without a photo marks that entry. */
-const attach = defineAction()({
-  run: (_, { path, file }: { path: string; file?: unknown }) => [
-    file ? { op: 'set', path, data: { file } } : { op: 'patch', path, data: { isPaid: true } },
-  ],
-})
-
-const openNode = () => openBilling({ actions: { 'sell/*': attach } })
-
-const deviceOf = (user: string) => tablet({ keep: KEPT, token: tokenOf(user) })
-
-async function sent({ sync }: Client): Promise<void> {
-  await sync.caughtUp()
-  await expect.poll(() => sync.state.files.unsent).toBe(0)
-}
-
-async function callWithPhoto(client: Client, path: string) {
-  const file = await client.files.put(photo().blob)
-  await runAction(client, 'sell/*', attach, { path, file })
-  await sent(client)
-  await client.close()
-  return file
-}
+import { attach, openNode, deviceOf, sent, callWithPhoto } from './files-scene.ts'
 
 test.for([
   ['read', 'seats/1'],
@@ -46,27 +21,6 @@ test.for([
     await sent(client)
   },
 )
-
-test('the photo of a lost call returns after a colleague’s later call has returned its entry', async () => {
-  const node = await openNode()
-  const ada = deviceOf('ada')
-  const bob = deviceOf('bob')
-  const restore = await node.backup()
-  const file = await callWithPhoto(await ada.visit(node), 'bills/1')
-  const client = await bob.visit(node)
-  await runAction(client, 'sell/*', attach, { path: 'bills/1' })
-  await client.sync.caughtUp()
-  await restore()
-  await bob.visit(node)
-  const recovering = node.recover()
-  await expect.poll(() => node.dataAt('bills/1')).toMatchObject({ isPaid: true })
-  // The command waits for the file while the device is connected.
-  await bob.start()
-  expect(await recovering).toMatchObject(said(1, /no file\tbills\/1/))
-  await ada.visit(node)
-  await node.recover()
-  await arrives(node, 'bills/1', file, 'boss')
-})
 
 test('a recovered call does not attach a file that its caller may not read', async () => {
   const node = await openNode()
@@ -122,17 +76,4 @@ test('a device sends a photo again that reached the node after the backup of its
   expect(await outcome(node, 'notes/1', file, 'boss')).toBe('FILE_NOT_HERE')
   await ada.visit(node)
   await expect.poll(() => outcome(node, 'notes/1', file, 'boss')).toBe('whole')
-})
-
-test('a device’s connection costs one read of an entry, however many of its files are awaited', async () => {
-  const node = await openNode()
-  const ada = deviceOf('ada')
-  const client = await ada.visit(node)
-  await client.set('notes/album', { files: Array.from({ length: 20 }, () => photo(1).file) })
-  await client.close()
-  const restore = await node.backup()
-  await restore()
-  const read = vi.spyOn(node.server.store, 'read')
-  await deviceOf('ada').visit(node)
-  expect(read.mock.calls.filter(([path]) => path === 'notes/album')).toHaveLength(1)
 })

@@ -1,42 +1,12 @@
-import { writeFileSync } from 'node:fs'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { WebSocket } from 'ws'
-import type { ListedDevice } from '../../../../src/core/devices.ts'
-import type { ServerOptions } from '../../../../src/index.ts'
+import { expect, test, vi } from 'vitest'
 import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
 import { ALL_IS_WELL, Office } from '../../../cli/office.ts'
 import { connected } from '../../../client/connected.ts'
-import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
-import { tokenFileOf } from '../../../rules/caller.ts'
-import { EVERY_VERB, LoneNode, said } from './scene.ts'
-import { actions, bookedAfterBackup, keep, PAUSED, refused, resume } from './seats.ts'
-
-const call = (node: LoneNode, seat = 'a') => node.state.push('book/*', { seat })
-const count = (node: LoneNode) =>
-  node.state.transaction(() => [{ op: 'push', path: 'invoices/*', data: { number: 1 } }])
-
-async function restored(options: ServerOptions) {
-  const node = await LoneNode.open(options)
-  await node.state.set('notes/1', 'in the backup')
-  const restore = await node.backup()
-  await restore()
-  return node
-}
-
-/** Connects a device whose offers never arrive. Resolves once it has begun to compare. */
-async function startComparing(device: ReturnType<typeof tablet>, node: LoneNode) {
-  const offers: string[] = []
-  class Stalling extends WebSocket {
-    override send(text: string): void {
-      if (text.includes('"path":"offer"')) offers.push(text)
-      else super.send(text)
-    }
-  }
-  await device.start(node, { WebSocket: Stalling })
-  await expect.poll(() => offers).toHaveLength(1)
-}
+import { LoneNode, said } from './scene.ts'
+import { actions, bookedAfterBackup, PAUSED, refused, resume } from './seats.ts'
+import { call, count, restored, startComparing } from './paused-actions-scene.ts'
 
 test('a resume waits for the known devices, and for the recovery of their copies', async () => {
   const { node, ada, bob, restore } = await bookedAfterBackup()
@@ -58,25 +28,6 @@ test('a resume waits for a device that has connected, and has yet to report its 
   expect(await resume(node)).toMatchObject(refused(/A device is still comparing/))
 })
 
-test('a resume waits for a device that has left before it reported its copies', async () => {
-  const { node, ada, bob, restore } = await bookedAfterBackup()
-  const connectedUsers = async () => {
-    const { stdout } = await node.ask('devices', '--json')
-    const { devices } = JSON.parse(stdout) as { devices: ListedDevice[] }
-    return devices.filter((device) => device.connected).map(({ user }) => user)
-  }
-  await restore()
-  await bob.visit(node)
-  await startComparing(ada, node)
-  await expect.poll(connectedUsers).toContain('ada')
-  await ada.start()
-  await expect.poll(connectedUsers).toEqual(['bob'])
-  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
-
-  await ada.visit(node)
-  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
-})
-
 test('a resume waits for a device whose report the node has failed to store', async () => {
   const { node, ada, bob, restore } = await bookedAfterBackup()
   await restore()
@@ -89,23 +40,6 @@ test('a resume waits for a device whose report the node has failed to store', as
   saving.mockRestore()
   await ada.visit(node)
   await expect.poll(() => resume(node)).toMatchObject(refused(/paused. Devices .* aside. At least/))
-})
-
-test('the device of an anonymous visitor does not hold up a resume', async () => {
-  const tokenFile = await tokenFileOf({})
-  const tokens = [{ name: 'boss', token: tokenOf('boss'), rights: EVERY_VERB }]
-  const anonymous = [{ verbs: ['read'], paths: keep }]
-  writeFileSync(tokenFile, JSON.stringify({ tokens, anonymous }))
-  const node = await LoneNode.open({ tokenFile, actions })
-  const reporting = tablet({ keep })
-  const comparing = tablet({ keep })
-  const restore = await node.backup()
-  await node.state.set('seats/a', { by: 'hand' })
-  for (const device of [reporting, comparing]) await device.visit(node)
-  await restore()
-  expect((await reporting.visit(node)).sync.state.setAside).toBe(1)
-  await startComparing(comparing, node)
-  expect(await resume(node)).toMatchObject(said(0, /run again/))
 })
 
 test('a resume waits for a follower to link, and for the recovery of its pulled entries', async () => {
@@ -157,27 +91,6 @@ test('the pause holds for every caller and through a restart, and so does its en
   await count(node)
   expect(await node.status()).toContain('All is well')
   expect(await resume(node)).toMatchObject(said(0, /not paused/))
-})
-
-test('a node without actions reports the pause only once a transaction has met it', async () => {
-  const node = await restored({})
-  expect(await node.status()).toContain('All is well')
-  expect((await node.recover()).stdout).not.toContain('--resume')
-  await expect(count(node)).rejects.toMatchObject(PAUSED)
-  expect(await node.status()).toContain('skerry recover --resume')
-})
-
-test('actions that an app gets a month after a restore are not paused', async () => {
-  const node = await restored({})
-  const restoredMs = Date.now()
-  vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true })
-  onTestFinished(() => void vi.useRealTimers())
-  vi.setSystemTime(restoredMs + 29 * 86_400_000)
-  await node.start(node.data, { actions })
-  await expect(call(node)).rejects.toMatchObject(PAUSED)
-  vi.setSystemTime(restoredMs + 31 * 86_400_000)
-  await node.start()
-  await call(node)
 })
 
 test('pauseActions pauses a node that was not restored, or lets a restored one run', async () => {

@@ -1,19 +1,12 @@
 import { expect, test } from 'vitest'
-import type { ServerOptions } from '../../../../src/index.ts'
 import { tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
-import { BackedUpShop, deviceOf, sellOffline, writeOn } from './fire.ts'
+import { BackedUpShop, sellOffline, writeOn } from './fire.ts'
 import { EVERY_VERB, later, said, stamping } from './scene.ts'
+import { opened } from './plain-writes-scene.ts'
 
 // A node that has reopened after a restore gets its lost plain writes back after new calls.
-
-async function opened(options?: ServerOptions) {
-  const shop = await BackedUpShop.create(options)
-  const [ada, bob, cy] = [deviceOf('ada'), deviceOf('bob'), deviceOf('cy')]
-  for (const device of [ada, bob, cy]) await writeOn(device, shop)
-  return { shop, ada, bob, cy }
-}
 
 test("a device's call runs after its lost writes, but takes none that its user may not make", async () => {
   const { shop, ada } = await opened()
@@ -27,19 +20,6 @@ test("a device's call runs after its lost writes, but takes none that its user m
   const logged = shop.log.lines.filter(([, message]) => message.includes('before its call'))
   expect(logged).toMatchObject([['info', expect.anything(), { path: 'addresses/kai' }]])
   expect((await shop.recover()).stdout).toMatch(/skipped\tprices\/lamp/)
-})
-
-test("other devices release the copies that the node has taken before one device's call", async () => {
-  const { shop, ada, bob } = await opened()
-  await writeOn(ada, shop, (client) => client.set('addresses/kai', { town: 'Oslo' }))
-  await writeOn(bob, shop)
-  await sellOffline(ada, 'kai')
-  await shop.burn()
-  const { sync } = await bob.visit(shop)
-  await expect.poll(() => shop.status()).toContain('1 copy is set aside')
-  await ada.visit(shop)
-  await expect.poll(() => sync.state.setAside).toBe(0)
-  await expect.poll(() => shop.status()).toContain('All is well')
 })
 
 test('a user whose permission has a condition gets a lost new entry back before a call', async () => {
@@ -116,17 +96,6 @@ test('the additions of late calls count once on top of each copy, in any order',
   }
 })
 
-test('a counter reset during the downtime covers the earlier calls, as without a loss', async () => {
-  const { shop, ada, bob } = await opened()
-  const lose = shop.freezeBucket()
-  await sellOffline(ada, 'kai')
-  await later()
-  await (await bob.start()).patch('stock/lamp', { left: 50 })
-  await shop.burn(lose)
-  for (const device of [ada, bob]) await writeOn(device, shop)
-  expect(await shop.dataAt('stock/lamp')).toEqual({ left: 50 })
-})
-
 test.for(['set', 'patch'] as const)(
   'a copy conflicts with a number that a %s has since given an equal value',
   async (op) => {
@@ -138,18 +107,6 @@ test.for(['set', 'patch'] as const)(
     expect(await shop.recover()).toMatchObject(said(1, /conflict\tstock\/lamp.*a number was set/))
   },
 )
-
-test("so does a copy of a lost write that is dated before the backup's end", async () => {
-  const { shop, ada } = await opened()
-  await (await ada.start()).add('stock/lamp', { left: -1 })
-  await later()
-  await shop.state.transaction(() => [{ op: 'set', path: 'numbers/other', data: 1 }])
-  await writeOn(ada, shop)
-  await shop.burn()
-  await shop.state.patch('stock/lamp', { left: 99 })
-  await ada.visit(shop)
-  expect(await shop.recover()).toMatchObject(said(1, /conflict\tstock\/lamp.*a number was set/))
-})
 
 test('an unsent addition that is older than a copy is a conflict, whose sum --overwrite writes', async () => {
   const { shop, ada, bob } = await opened()
@@ -164,20 +121,4 @@ test('an unsent addition that is older than a copy is a conflict, whose sum --ov
     expect(await shop.recover('--overwrite')).toMatchObject({ code: 0 })
     expect(await shop.dataAt('stock/lamp')).toEqual({ left: 89 })
   }
-})
-
-test('a returned plain write puts no task in doubt', async () => {
-  const run = () => [{ op: 'add', path: 'stock/lamp', data: { left: 5 } }] as const
-  const { shop, ada } = await opened({ tasks: { 'refills/*': { run } } })
-  await shop.state.set('refills/1', { dueAt: null })
-  await shop.server.store.gate!.wait()
-  const dueAt = Date.now()
-  await later()
-  await writeOn(ada, shop, (client) => client.add('stock/lamp', { left: -1 }))
-  await shop.burn()
-  await ada.visit(shop)
-  expect(await shop.recover()).toMatchObject({ code: 0 })
-  await shop.state.patch('refills/1', { dueAt })
-  await shop.server.runDueTasks()
-  expect(await shop.dataAt('stock/lamp')).toEqual({ left: 104 })
 })

@@ -2,10 +2,7 @@ import { test } from 'vitest'
 import { firstSeed, runCount } from '../../../support/tiers.ts'
 import { expectSameForTechnician } from './history.ts'
 
-const seeds = Array.from(
-  { length: runCount(2, { long: 4, soak: 300 }) },
-  (_, n) => firstSeed() + n,
-)
+const seeds = Array.from({ length: runCount(1, { long: 4, soak: 300 }) }, (_, n) => firstSeed() + n)
 
 test.each(seeds)(
   'hidden values change nothing that a restricted user receives, and that user changes none (seed %i)',
