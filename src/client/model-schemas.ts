@@ -13,11 +13,11 @@ import { type Draft, jsonText } from './writes.ts'
 
 /** Gives a device the schemas of a model. */
 export function createSchemas(entries: Readonly<Record<string, Declared>>): DeviceSchemas {
-  const withSchemas = Object.entries(entries).filter(([, { schema }]) => schema)
-
   /** Of several schemas, the node picks the most specific. A device then has none. */
   function findDeclared(path: string): Declared | undefined {
-    const found = withSchemas.filter(([glob]) => matches(glob, path))
+    const found = Object.entries(entries).filter(
+      ([glob, { schema }]) => schema && matches(glob, path),
+    )
     return found.length === 1 ? found[0]![1] : undefined
   }
 
