@@ -21,12 +21,12 @@ import { areCovered } from './table.ts'
 export const ALL_BUCKETS = Array.from({ length: BUCKETS }, (_, bucket) => bucket)
 
 interface Scan {
-  /** Undefined for only the other blocks. */
+  /** Undefined for all entries outside the kept globs, which have blocks of their own. */
   readonly glob: string | undefined
   /** The buckets that are left. */
   readonly buckets: Set<number>
   readonly slice: TimeSlice
-  /** The globs of all layouts under which it has read the other blocks, unless it misses some of those blocks. */
+  /** The globs that were kept during the scan, which loads all entries outside them. Undefined if it skips some. */
   outside: Set<string> | undefined
 }
 
@@ -34,7 +34,7 @@ interface ScansHost {
   readonly platform: Platform
   /** Reads at one revision. Resolves to undefined if the table has become whole instead. */
   read<T>(read: (reading: Reading) => Promise<T>): Promise<T | undefined>
-  /** @param waste the share of their block that was read for nothing */
+  /** @param waste the share of the block's lines that nobody has asked for */
   adopt(lines: readonly Line[], waste: number): void
 }
 
