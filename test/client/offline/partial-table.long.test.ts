@@ -164,6 +164,34 @@ test('a tab that has missed a save counts a later acknowledged addition on top o
   expect(await tab.get('articles/1')).toMatchObject({ data: { left: 7 } })
 })
 
+test.each([
+  ['a delete', { op: 'delete', path: 'articles/1' }],
+  ['a delete by glob', { op: 'delete', path: KEPT }],
+  ['a new entry', { op: 'set', path: 'articles/new', data: article(1) }],
+  ['an addition', { op: 'add', path: 'articles/1', data: { left: -1 } }],
+] as const)(
+  'a tab goes on showing %s that another has delivered and saved, but not yet announced',
+  async (_, write) => {
+    const node = await stockedNode()
+    const browser = browserOn()
+    await browser.stockUp(node.url, 'code')
+    const tab = browser.open()
+    await tab.batch([write])
+    const read = async () => ({
+      entry: (await tab.get('articles/1'))?.data,
+      list: dataOf(await tab.list(KEPT, byCode('c1'))),
+    })
+    const shown = await read()
+    const silenced = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+    onTestFinished(() => silenced.mockRestore())
+    await browser.open(node.url).sync.caughtUp()
+    // A dismissal reads the outbox again.
+    await tab.sync.dismiss('nothing')
+    expect(tab.sync.state.pending).toBe(0)
+    expect(await read()).toEqual(shown)
+  },
+)
+
 test('what a killed tab has delivered of a backlog is pending until the next connection, and counts once', async () => {
   const [node, browser] = [await runningNode(), browserOn()]
   const afterKill = browserOn(undefined, { offline: browser.offline })

@@ -129,11 +129,10 @@ export class World {
   }
 
   expectAt(tab: Tab, alsoChanging: Iterable<string> = []): Expectation {
-    const { rows, changing, optional, written, guessed } = this.copy
+    const { rows, changing, optional, guessed } = this.copy
     const unknown = [...optional].filter((path) => !path.startsWith('jobs/'))
-    // Another tab may deliver a call, and end its guess before this one has the result. For a slow tab, any write does so.
-    const unsteady = tab.kind === 'slow' ? written : guessed
-    const delivered = this.browser.isOnline ? unsteady : []
+    // Another tab may deliver a call, and end its guess before this one has the result.
+    const delivered = this.browser.isOnline ? guessed : []
     const all = new Set([...changing, ...unknown, ...delivered, ...tab.unheard, ...alsoChanging])
     return { rows: new Map(rows), changing: all }
   }
