@@ -14,6 +14,7 @@ import type { StateOptions } from '../../../src/state/options.ts'
 import type { Engine } from '../../../src/store/engine.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
+import { RECORD } from '../../../src/store/records.ts'
 import { Books, type Lineage, type Sale, type Witness } from './books.ts'
 import { BoxOffice } from './box-office.ts'
 
@@ -30,6 +31,8 @@ interface Copy {
   readonly way: 'restore' | 'rollback' | 'empty start'
   readonly contents: MemoryEngine
   readonly lineage: Lineage
+  /** True if it has data from before the first device. Two restores of it share no start, and so are foreign to each other. */
+  readonly predatesDevices?: boolean
 }
 
 interface Clerk extends Witness {
@@ -207,17 +210,18 @@ class Losses {
     if (way === 'empty start')
       return { way, contents: new MemoryEngine(), lineage: { ...lineage, keys: [], cutRuns: [] } }
     const cutRuns = way === 'rollback' ? [...lineage.cutRuns, store.run] : []
-    return { way, contents: disk.copy(), lineage: { ...lineage, cutRuns } }
+    const predatesDevices = store.seq > 0 && store.noteNow(RECORD.starts) === undefined
+    return { way, contents: disk.copy(), lineage: { ...lineage, cutRuns }, predatesDevices }
   }
 
-  async #lose({ way, contents, lineage }: Copy): Promise<void> {
+  async #lose({ way, contents, lineage, predatesDevices }: Copy): Promise<void> {
     const { node } = this.#shop
     this.#shop.crash()
     for (const clerk of this.#clerks) this.#leave(clerk)
     this.#books.noteCommits()
     this.#world.note(`the node loses its data by a ${way}`)
     node.lose(() => node.disk.restore(contents))
-    const renewed = { keys: [++this.#keys, ...lineage.keys], believes: true }
+    const renewed = { keys: [++this.#keys, ...lineage.keys], believes: !predatesDevices }
     this.#books.noteLoss(
       way === 'rollback' ? { ...lineage, believes: false } : { ...lineage, ...renewed },
     )
