@@ -155,6 +155,7 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
   const query = { key: flags.key, skipDeleted: String(!flags.revive) }
   const requests = new ImportRequests(remote, withQuery('/_skerry/import', query))
+  await assertRecent(remote, flags.key)
   const progress = new Progress('lines', undefined)
   let [entries, changed, skipped, deleted, revived, leftOut] = [0, 0, 0, 0, 0, 0]
   let tasks = 0
@@ -201,6 +202,16 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
     )
   if (leftOut > 0 && !flags.skipDeleted) process.exitCode = 1
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
+}
+
+/**
+ * Refuses a node that would erase additions or revive deleted entries. Its answer to an empty import lacks `leftOut`.
+ * @throws SKERRY_NODE_TOO_OLD
+ */
+async function assertRecent(remote: Remote, key: ImportFlags['key']): Promise<void> {
+  const target = withQuery('/_skerry/import', { key, skipDeleted: 'true' })
+  const answer = await remote.text('POST', target, { body: new Uint8Array() })
+  if (!answer.includes('"leftOut"')) throw skerryError('NODE_TOO_OLD', remote.url)
 }
 
 /** Prints each path after a label, and returns their number. */

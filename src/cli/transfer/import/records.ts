@@ -105,7 +105,7 @@ async function effectsOf(
     compared = await compare(records, remote)
   } catch (error) {
     if (!(error instanceof SkerryError)) throw error
-    if (update) throw error
+    if (update || error.code === 'SKERRY_NODE_TOO_OLD') throw error
     // A token may write without the permission to read, and a dry run needs no node.
     return {
       writes: records,
@@ -222,7 +222,10 @@ async function compare(records: readonly PathRecord[], remote: Remote): Promise<
         if (!Array.isArray(answer) || answer.length === 0)
           throw skerryError('ANSWER_INVALID', 'it compares no record')
         for (const [at, each] of (answer as (Comparison | null)[]).entries()) {
-          if (each) compared.set(rest[at]!, each)
+          if (!each) continue
+          // Without the version, the import would overwrite what others write meanwhile.
+          if (each.version === undefined) throw skerryError('NODE_TOO_OLD', remote.url)
+          compared.set(rest[at]!, each)
         }
         rest = rest.slice(answer.length)
         progress.reach((done += answer.length))
