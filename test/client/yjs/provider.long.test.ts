@@ -109,19 +109,6 @@ test('an editor compacts again after a quota has delayed a compaction', async ()
   expect((await node.state.keys(GLOB)).length).toBeLessThan(10)
 })
 
-test('a Y.Doc is refused at a second path, but a copy of it is not', async () => {
-  const node = await runningNode()
-  const client = connected(node.url)
-  const { doc, type, provider } = await open(client)
-  type('secret')
-  await provider.destroy()
-  expect(() => new SkerryProvider(client, 'texts/2', doc)).toThrow(`it holds '${PATH}'`)
-  const copy = new Y.Doc()
-  Y.applyUpdate(copy, Y.encodeStateAsUpdate(doc))
-  await new SkerryProvider(client, 'texts/2', copy).destroy()
-  expect(await node.state.keys('texts/2/*')).toHaveLength(1)
-})
-
 test('invalid arguments are refused', async () => {
   const client = connected(NOWHERE)
   let count = 0

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import * as Y from 'yjs'
 import { encodeCopy } from '../../../src/client/yjs/format.ts'
-import { deleteDocument } from '../../../src/yjs.ts'
+import { deleteDocument, SkerryProvider } from '../../../src/yjs.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
 import { NOWHERE, tablet } from '../offline/tablet.ts'
@@ -158,4 +158,17 @@ test('compaction does not publish a refused edit', async () => {
   expect(await textAt(node)).toBe('ab')
   await client.sync.retry()
   await expect.poll(() => textAt(node)).toBe('abc')
+})
+
+test('a Y.Doc is refused at a second path, but a copy of it is not', async () => {
+  const node = await runningNode()
+  const client = connected(node.url)
+  const { doc, type, provider } = await open(client)
+  type('secret')
+  await provider.destroy()
+  expect(() => new SkerryProvider(client, 'texts/2', doc)).toThrow(`it holds '${PATH}'`)
+  const copy = new Y.Doc()
+  Y.applyUpdate(copy, Y.encodeStateAsUpdate(doc))
+  await new SkerryProvider(client, 'texts/2', copy).destroy()
+  expect(await node.state.keys('texts/2/*')).toHaveLength(1)
 })

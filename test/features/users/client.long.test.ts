@@ -3,9 +3,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { SAME_USER, signIn } from '../../../src/client.ts'
 import { system } from '../../../src/client/system.ts'
 import { directory } from '../../server/directory.ts'
-import { ManualEnv } from '../../state/manual-env.ts'
 import { LastingEngine } from '../../client/offline/lasting.ts'
-import { officeWith, statusWith } from './fleet.ts'
+import { officeWith } from './fleet.ts'
 import { users, as, opened, lineTo } from './client-scene.ts'
 
 test('a watch that was refused comes alive with the sign-in, and a wrong password changes nothing', async () => {
@@ -128,23 +127,4 @@ test('without a connection, a shared device names its user and the unsent work o
   await expect.poll(() => sync.state).toMatchObject({ principal: 'bob', pending: 0, stranded })
   token = ada.token
   await expect.poll(() => sync.state).toMatchObject({ principal: 'ada', pending: 1, stranded: [] })
-})
-
-test('a jump of the clock during a renewal does not extend the session', async () => {
-  let aheadNs = 0n
-  const env = new ManualEnv()
-  const now = env.now.bind(env)
-  env.now = () => now() + aheadNs
-  const { office } = await officeWith({ people: users }, {}, env)
-  const { token } = await signIn(office.url, as('ada'))
-  // The node looks for its key between the check and the signature.
-  const noteNow = office.store.noteNow.bind(office.store)
-  vi.spyOn(office.store, 'noteNow').mockImplementation((name) => {
-    if (name.includes('people/key/')) aheadNs = 13n * 3_600_000_000_000n
-    return noteNow(name)
-  })
-  const headers = { authorization: `Bearer ${token}` }
-  const response = await fetch(`${office.url}/_skerry/refresh`, { method: 'POST', headers })
-  const renewed = (await response.json()) as { token: string }
-  expect([response.status, await statusWith(office, renewed.token)]).toEqual([200, 401])
 })

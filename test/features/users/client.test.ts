@@ -1,5 +1,5 @@
 import { runInThisContext } from 'node:vm'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { type Client, signIn } from '../../../src/client.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { blocks } from '../../guides/blocks.ts'
@@ -206,4 +206,23 @@ test('the data of a user who has a token for the second node only is hidden afte
   second.cut()
   saved.clear()
   await expect(open().get('sales/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+})
+
+test('a jump of the clock during a renewal does not extend the session', async () => {
+  let aheadNs = 0n
+  const env = new ManualEnv()
+  const now = env.now.bind(env)
+  env.now = () => now() + aheadNs
+  const { office } = await officeWith({ people: users }, {}, env)
+  const { token } = await signIn(office.url, as('ada'))
+  // The node looks for its key between the check and the signature.
+  const noteNow = office.store.noteNow.bind(office.store)
+  vi.spyOn(office.store, 'noteNow').mockImplementation((name) => {
+    if (name.includes('people/key/')) aheadNs = 13n * 3_600_000_000_000n
+    return noteNow(name)
+  })
+  const headers = { authorization: `Bearer ${token}` }
+  const response = await fetch(`${office.url}/_skerry/refresh`, { method: 'POST', headers })
+  const renewed = (await response.json()) as { token: string }
+  expect([response.status, await statusWith(office, renewed.token)]).toEqual([200, 401])
 })

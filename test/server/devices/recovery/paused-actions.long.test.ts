@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { expect, test, onTestFinished, vi } from 'vitest'
 import { runAction } from '../../../../src/client.ts'
-import type { ListedDevice } from '../../../../src/core/devices.ts'
 import { dataOf, tablet } from '../../../client/offline/tablet.ts'
 import { tokenOf } from '../../../features/files/scene.ts'
 import { tokenFileOf } from '../../../rules/caller.ts'
@@ -42,25 +41,6 @@ test('a device whose own call waits still returns its lost entries', async () =>
   expect(await resume(node, '--force')).toMatchObject(said(0, /run again/))
   await ada.visit(node)
   expect(await node.state.keys('seats/*')).toEqual(['seats/a', 'seats/b'])
-})
-
-test('a resume waits for a device that has left before it reported its copies', async () => {
-  const { node, ada, bob, restore } = await bookedAfterBackup()
-  const connectedUsers = async () => {
-    const { stdout } = await node.ask('devices', '--json')
-    const { devices } = JSON.parse(stdout) as { devices: ListedDevice[] }
-    return devices.filter((device) => device.connected).map(({ user }) => user)
-  }
-  await restore()
-  await bob.visit(node)
-  await startComparing(ada, node)
-  await expect.poll(connectedUsers).toContain('ada')
-  await ada.start()
-  await expect.poll(connectedUsers).toEqual(['bob'])
-  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
-
-  await ada.visit(node)
-  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
 })
 
 test('the device of an anonymous visitor does not hold up a resume', async () => {

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import type { ListedDevice } from '../../../../src/core/devices.ts'
 import { scratchDir } from '../../../cli/command.ts'
 import { run } from '../../../cli/in-process.ts'
 import { ALL_IS_WELL, Office } from '../../../cli/office.ts'
@@ -115,4 +116,23 @@ test('a resume with other flags or fields is refused', async () => {
     expect(await response.text()).toContain("'resume' must be true")
   }
   await expect(call(node)).rejects.toMatchObject(PAUSED)
+})
+
+test('a resume waits for a device that has left before it reported its copies', async () => {
+  const { node, ada, bob, restore } = await bookedAfterBackup()
+  const connectedUsers = async () => {
+    const { stdout } = await node.ask('devices', '--json')
+    const { devices } = JSON.parse(stdout) as { devices: ListedDevice[] }
+    return devices.filter((device) => device.connected).map(({ user }) => user)
+  }
+  await restore()
+  await bob.visit(node)
+  await startComparing(ada, node)
+  await expect.poll(connectedUsers).toContain('ada')
+  await ada.start()
+  await expect.poll(connectedUsers).toEqual(['bob'])
+  expect(await resume(node)).toMatchObject(refused(/Not seen since the restore: 1 device of ada/))
+
+  await ada.visit(node)
+  await expect.poll(() => node.server.status().unseenDevices).toBeUndefined()
 })
