@@ -3,7 +3,10 @@ import { once } from 'node:events'
 import { BUILT, type ServedNode } from './node.ts'
 
 /** Runs a command against a node; resolves to the seconds that it took. */
-export async function runCommand(node: ServedNode, ...args: string[]): Promise<number> {
+export async function runCommand(
+  node: Pick<ServedNode, 'url'>,
+  ...args: string[]
+): Promise<number> {
   const start = performance.now()
   const child = spawn(process.execPath, [BUILT, ...args, '--url', node.url], {
     stdio: ['ignore', 'ignore', 'pipe'],

@@ -46,12 +46,17 @@ function readIfAlive(pid: number, file: string): string {
   }
 }
 
+/** Processor time of the main thread of a process so far, in ms (Linux). */
+export function mainThreadTotalMs(pid: number): number {
+  return parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')) / 1e6
+}
+
 /** Processor time that the main thread of a process spends during a job, in ms (Linux). */
 export async function mainThreadMs(pid: number, job: () => Promise<unknown>): Promise<number> {
   const spent = async () => {
     // The kernel adds up the time of a thread when it pauses.
     await setTimeout(20)
-    return parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')) / 1e6
+    return mainThreadTotalMs(pid)
   }
   const before = await spent()
   await job()
@@ -61,6 +66,11 @@ export async function mainThreadMs(pid: number, job: () => Promise<unknown>): Pr
 /** Memory of a process in bytes, as `top` shows it (Linux). */
 export function residentBytes(pid: number): number {
   return bytesInStatus(pid, 'VmRSS')
+}
+
+/** The most memory that a process has had so far, in bytes (Linux). */
+export function peakBytes(pid: number): number {
+  return bytesInStatus(pid, 'VmHWM')
 }
 
 /** Memory of a process in bytes, without the files that it has mapped: the system takes that back at need (Linux). */

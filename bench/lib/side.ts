@@ -100,7 +100,8 @@ async function built(door: string): Promise<unknown> {
   return import(url.href)
 }
 
-async function firstOf(child: ChildProcess): Promise<unknown[]> {
+/** Resolves to the next message of a process, and fails if the process ends first. */
+export async function firstOf(child: ChildProcess): Promise<unknown[]> {
   const enough = new AbortController()
   const { signal } = enough
   const exited = once(child, 'exit', { signal }).then(([code]): never => {
