@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Answers } from '../../../src/client/offline/replica/answers.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { type Change, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Eviction } from '../../../src/client/offline/replica/eviction.ts'
 import { KeptTrees } from '../../../src/client/offline/replica/kept-trees.ts'
 import { Loaded } from '../../../src/client/offline/replica/loaded.ts'
@@ -224,6 +224,62 @@ describe('tabs on one storage', () => {
     cover(one, 'a/*')
     await one.save()
     expect(pathsIn(await open())).toEqual(['a/1'])
+  })
+
+  /** Opens two tabs that have a complete list of 2,000 entries. */
+  async function twoTabs(channel?: string) {
+    const { engine, open } = tabs()
+    const one = await open(channel)
+    for (let n = 0; n < 2000; n++) put(one, `a/${n}`)
+    cover(one, 'a/*')
+    await one.save()
+    return { engine, open, one, other: await open(channel) }
+  }
+
+  test('save few blocks again when they drop entries in turn', async () => {
+    const { engine, one, other } = await twoTabs()
+    const commits = vi.spyOn(engine as unknown as { keep(changes: Change[]): void }, 'keep')
+    for (let n = 0; n < 5; n++) {
+      for (const tab of [one, other]) {
+        tab.set(`a/${n}`, undefined)
+        await tab.save()
+      }
+    }
+    const keys = commits.mock.calls.flatMap(([changes]) => changes.map(([, key]) => `${key}`))
+    // A save has the two blocks of the other tab's bucket, and one of its own.
+    expect(keys.filter((key) => key.startsWith('\nblock')).length).toBeLessThanOrEqual(3 * 10)
+  })
+
+  test.each([
+    ['one entry', 1, 1],
+    ['entries in several saves', 5, 3],
+    ['entries in more saves than the head lists', 20, 1],
+    ['more entries than the head lists', 2, 200],
+  ])('save a whole list again after another has dropped %s', async (_, saves, each) => {
+    const { open, one, other } = await twoTabs()
+    other.setCoverage('a/*', undefined)
+    for (let save = 0; save < saves; save++) {
+      for (let n = 0; n < each; n++) other.set(`a/${save * each + n}`, undefined)
+      await other.save()
+      put(other, 'b/1', 6 + save)
+      await other.save()
+    }
+    put(one, 'b/2')
+    await one.save()
+    const next = await open()
+    expect([next.matching('a/*').length, hasAll(next, 'a/*')]).toEqual([2000, true])
+  })
+
+  test('take no list for complete that another saves again while they drop a part of it', async () => {
+    const { one, other } = await twoTabs(crypto.randomUUID())
+    other.setCoverage('a/*', undefined)
+    other.set('a/1', undefined)
+    await other.save()
+    other.set('a/2', undefined)
+    put(one, 'b/1')
+    await one.save()
+    await expect.poll(() => other.get('b/1')).toBeDefined()
+    expect([other.get('a/2'), hasAll(other, 'a/*')]).toEqual([undefined, false])
   })
 
   test('save again what a full disk has refused', async () => {
