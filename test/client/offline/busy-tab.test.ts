@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { OutboxHost } from '../../../src/client/offline/outbox/outbox.ts'
+import { type OutboxHost, tellTabs } from '../../../src/client/offline/outbox/outbox.ts'
 import type { Broadcast, Locks, Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { system } from '../../../src/client/system.ts'
@@ -45,7 +45,7 @@ function browser() {
     onTestFinished(() => outbox.close())
     return outbox
   }
-  return { open, store }
+  return { open, store, tellErased: () => tellTabs(platform, name, 'erased') }
 }
 
 const note = (n: number) => [{ op: 'set', path: `notes/${n}`, data: n } as const]
@@ -69,6 +69,39 @@ test('a tab reads the outbox twice for all that another tab writes during its sl
   disk.resolve()
   await vi.advanceTimersByTimeAsync(1000)
   expect(reader.pending).toBe(10)
+  expect(reads).toHaveBeenCalledTimes(2)
+})
+
+/** Opens a tab beside one that has a long outbox, and adds a write to it during each read. */
+async function besideBusyTab() {
+  const { open, store, tellErased } = browser()
+  const writer = await open()
+  await Promise.all(Array.from({ length: 1000 }, (_, n) => writer.write(note(n))))
+  const reader = await open()
+  const read = store.contents.bind(store)
+  const reads = vi.spyOn(store, 'contents').mockImplementation(async () => {
+    const contents = await read()
+    await writer.write(note(writer.pending))
+    return contents
+  })
+  await writer.write(note(1000))
+  await vi.advanceTimersByTimeAsync(100)
+  return { writer, reader, reads, tellErased }
+}
+
+test('a tab seldom reads a long outbox that another tab keeps changing', async () => {
+  const { reader, reads } = await besideBusyTab()
+  expect(reader.pending).toBe(1001)
+  await vi.advanceTimersByTimeAsync(3500)
+  expect(reads).toHaveBeenCalledTimes(4)
+  expect(reader.pending).toBe(1004)
+})
+
+test('a tab ends its pause between the reads of a long outbox to check for an erase', async () => {
+  const { writer, reads, tellErased } = await besideBusyTab()
+  writer.close()
+  tellErased()
+  await vi.advanceTimersByTimeAsync(100)
   expect(reads).toHaveBeenCalledTimes(2)
 })
 
