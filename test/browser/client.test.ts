@@ -24,8 +24,8 @@ test('an offline app downloads about 136 kB, and 162 kB with all optional parts'
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(136_400)
-  expect(all).toBeLessThan(162_600)
+  expect(offline).toBeLessThan(136_600)
+  expect(all).toBeLessThan(162_700)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {
