@@ -226,11 +226,11 @@ describe('tabs on one storage', () => {
     expect(pathsIn(await open())).toEqual(['a/1'])
   })
 
-  /** Opens two tabs that have a complete list of 2,000 entries. */
-  async function twoTabs(channel?: string) {
+  /** Opens two tabs that have a complete list. */
+  async function twoTabs(channel?: string, entries = 2000) {
     const { engine, open } = tabs()
     const one = await open(channel)
-    for (let n = 0; n < 2000; n++) put(one, `a/${n}`)
+    for (let n = 0; n < entries; n++) put(one, `a/${n}`)
     cover(one, 'a/*')
     await one.save()
     return { engine, open, one, other: await open(channel) }
@@ -280,6 +280,24 @@ describe('tabs on one storage', () => {
     await one.save()
     await expect.poll(() => other.get('b/1')).toBeDefined()
     expect([other.get('a/2'), hasAll(other, 'a/*')]).toEqual([undefined, false])
+  })
+
+  test.each([
+    ['the second of two entries', 2],
+    ['its first entry', 1],
+  ])('take no list for complete that another has read while one drops %s', async (_, drops) => {
+    const { open, one, other } = await twoTabs(crypto.randomUUID(), 3)
+    other.setCoverage('a/*', undefined)
+    if (drops > 1) other.set('a/1', undefined)
+    await other.save()
+    other.set('a/2', undefined)
+    put(one, 'a/new')
+    cover(one, 'a/*')
+    await one.save()
+    await expect.poll(() => other.get('a/new')).toBeDefined()
+    await other.save()
+    const hasGap = (table: EntryTable) => hasAll(table, 'a/*') && !table.get('a/2')
+    expect([hasGap(other), hasGap(await open())]).toEqual([false, false])
   })
 
   test('save again what a full disk has refused', async () => {
