@@ -52,9 +52,7 @@ test('a repair that counts copies and not their places is detected', async () =>
 test('a list that forgets events without all their places is detected', async () => {
   const set = vi.spyOn(UnderReplicatedEvents.prototype, 'set')
   set.mockImplementation((event) => Promise.resolve({ ...event, sinceMs: 0 }))
-  const found = firstFault([34, 50, 71, 114, 156, 178, 221, 229], (seed) =>
-    new EventsScenario(seed).run(),
-  )
+  const found = firstFault([17, 22, 88, 148], (seed) => new EventsScenario(seed).run())
   expect(await found).toContain('not where the strategy wants it, and not listed')
 })
 
