@@ -52,7 +52,7 @@ class Office {
   #state: State | undefined
   #isCalm = false
   #isPaused = false
-  /** True once a backup is restored whose timestamps a fast clock had dated ahead. */
+  /** True once a backup is restored whose timestamps were ahead, or have been corrected since. */
   #hasRestoredWrongTimes = false
   #paths = 0
 
@@ -244,9 +244,10 @@ class Office {
     const copy = node.disk.copy()
     const goBack = this.#tickets.mark()
     const hasWrongTimes = node.serving && node.store.stampsAheadMs > 0
+    const { created } = node.disk.shown(TOTAL)!
     this.#world.note('the office is backed up')
     return () => {
-      this.#hasRestoredWrongTimes ||= hasWrongTimes
+      this.#hasRestoredWrongTimes ||= hasWrongTimes || node.disk.shown(TOTAL)!.created !== created
       node.lose(() => node.disk.restore(copy))
       goBack()
     }
@@ -303,7 +304,7 @@ class Office {
     // A wrong clock and a restore can leave the counter uncertain, which the status reports.
     const isUncertain = doubtfulCounts(node.disk.shown(TOTAL)!).length > 0
     const receipts = await readAll<string>('receipts/*')
-    // Timestamps that are corrected twice, before and after a restore, can cost an addition, as the manual says.
+    // The restore of timestamps that were corrected since can cost additions, as the manual says.
     const hasLostAddition = this.#hasRestoredWrongTimes && total!.runs < receipts.length
     const runs = isUncertain || hasLostAddition ? undefined : total!.runs
     this.#tickets.checkOutcomes(receipts, runs, reported)
