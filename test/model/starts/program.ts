@@ -214,7 +214,8 @@ async function assertNoLeftovers({ browser, copy }: World): Promise<void> {
   const known = findTexts([...copy.rows.values()].map(({ data }) => data.text).join())
   const leftovers = findTexts(stored).difference(known)
   expect(leftovers.size, [...leftovers].join()).toBeLessThanOrEqual(copy.optional.size)
-  if (copy.role === 'hide') expect(stored.includes('cost'), 'a hidden field is stored').toBe(false)
+  if (copy.role === 'hide')
+    expect(stored.match(/.{0,300}cost.{0,100}/g) ?? [], 'hidden fields that are stored').toEqual([])
 }
 
 export async function play(setup: Setup, starts: number): Promise<void> {

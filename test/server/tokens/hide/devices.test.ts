@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { defineAction, runAction } from '../../../../src/client.ts'
+import { toText } from '../../../../src/client/offline/storage/text.ts'
 import { LinkProxy } from '../../../../src/testing.ts'
 import { connected, untilOnline } from '../../../client/connected.ts'
+import { LastingEngine } from '../../../client/offline/lasting.ts'
 import { statusWith, tokenOf } from '../../../features/users/fleet.ts'
 import { directory } from '../../directory.ts'
 import { firm, HIDDEN, PARTS, PUMP, readStored, SHOWN, untilRole } from './firm.ts'
@@ -99,6 +101,24 @@ test.each([
   await open().sync.caughtUp()
   expect(await readStored(node, path)).toEqual(expected)
   expect(await readStored(node)).toEqual(expected ? null : { ...SHOWN, cents: 700 })
+})
+
+test('a demotion removes the price of an entry that was the last of a page', async () => {
+  const { node, giveAda } = await firm()
+  const engine = new LastingEngine()
+  const storage = async (name: string) => (name.endsWith('app') ? engine : new LastingEngine())
+  const phone = connected(node.url, { token: tokenOf('ada'), offline: 'app', storage })
+  const readRows = async () => {
+    await phone.sync.caughtUp()
+    return toText(await engine.read(['copies'], ({ copies }) => copies.all()))
+  }
+  await giveAda('office:x')
+  await untilRole(phone, 'office:x')
+  await phone.list(PARTS, { limit: 1 })
+  expect(await readRows()).toMatch(/"last":.*cents/)
+  await giveAda('tech:x')
+  await untilRole(phone, 'tech:x')
+  expect(await readRows()).not.toContain('cents')
 })
 
 test('a set that was queued before a promotion keeps the price', async () => {
