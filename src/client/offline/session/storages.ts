@@ -166,15 +166,18 @@ export class Storages {
       return (this.#expectsUser = isOfUser || (before && holder === undefined))
     }
     let spare: string[] = []
+    let seen = ''
     let unsaved = await this.#update((map) => {
       choose(map)
+      seen = JSON.stringify(map)
       spare = Object.values(map).filter((name) => isNew && name !== inUse && isAbandoned(map, name))
       return spare.length > 0 ? map : chosen
     }, expectsUser)
     if (spare.length > 0) {
       const name = await this.#reuseOne(spare)
+      // If the map has changed, a tab without the lock may have written to that storage and abandoned it again.
       unsaved = await this.#update(
-        (map) => choose(name && isAbandoned(map, name) ? withoutReservation(map, name) : map),
+        (map) => choose(name && JSON.stringify(map) === seen ? withoutReservation(map, name) : map),
         expectsUser,
       )
     }
