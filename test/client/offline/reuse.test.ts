@@ -44,7 +44,9 @@ test('a tab that is frozen amid a reuse leaves the storage to a user who has had
   await tab('t2', 'ada')
   const frozen = Promise.withResolvers<void>()
   const woken = Promise.withResolvers<void>()
-  const spy = vi.spyOn(UserStorage.prototype, 'reuse').mockImplementationOnce(async function () {
+  const spy = vi.spyOn(UserStorage.prototype, 'reuse').mockImplementationOnce(async function (
+    this: UserStorage,
+  ) {
     const isReused = await this.reuse()
     frozen.resolve()
     await woken.promise
