@@ -20,12 +20,12 @@ test('an app that imports neither actions nor presence does not download them', 
   expect(await weightOf('src/client/connect.ts')).toBeLessThan(30_600)
 })
 
-test('an offline app downloads about 136 kB, and 162 kB with all optional parts', async () => {
+test('an offline app downloads about 137 kB, and 163 kB with all optional parts', async () => {
   const offline = await weightOf('src/client.ts', 'src/client/offline/session/device.ts')
   const chunks = [...(await chunksOf('src/client.ts')).values()]
   const all = chunks.reduce((sum, text) => sum + gzipSync(text, { level: 9 }).length, 0)
-  expect(offline).toBeLessThan(136_600)
-  expect(all).toBeLessThan(162_700)
+  expect(offline).toBeLessThan(136_800)
+  expect(all).toBeLessThan(162_900)
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {

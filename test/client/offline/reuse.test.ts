@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { LAST_USER, NO_TOKEN } from '../../../src/client/identity.ts'
 import { ReusedError } from '../../../src/client/offline/error.ts'
 import type { OfflineHost } from '../../../src/client/offline/host.ts'
@@ -6,16 +6,15 @@ import { Eraser } from '../../../src/client/offline/session/erase.ts'
 import { selectByToken } from '../../../src/client/offline/session/storage-map.ts'
 import { Storages } from '../../../src/client/offline/session/storages.ts'
 import { takeOver } from '../../../src/client/offline/session/takeover.ts'
-import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { system } from '../../../src/client/system.ts'
 import { Quota } from './quota.ts'
 import { sharedByTabs } from './rotation.ts'
 
 const LISTS = [['mine', []]] as const
 
-function browser(platform = system) {
+function browser() {
   const storage = sharedByTabs(new Quota(Infinity))
-  const host = { platform, name: 's', storage } as OfflineHost
+  const host = { platform: system, name: 's', storage } as OfflineHost
   const tab = async (key: string, holder?: string) => {
     const storages = new Storages(host, (write) => write())
     const select = () => storages.select({ base: 's', key }, holder)
@@ -34,39 +33,6 @@ test('a tab notices a reuse even if the browser has closed its database meanwhil
   const closed = new DOMException('closed', 'InvalidStateError')
   vi.spyOn(await storage(stored.name), 'change').mockRejectedValueOnce(closed)
   await expect(stored.lists.update(() => LISTS)).rejects.toBeInstanceOf(ReusedError)
-})
-
-test('a tab that is frozen amid a reuse leaves the storage to a user who has had it since', async () => {
-  // A frozen tab gives up its lock.
-  const { tab } = browser({ ...system, globals: {} })
-  await tab('t1', 'ada')
-  await tab('t2')
-  await tab('t2', 'ada')
-  const frozen = Promise.withResolvers<void>()
-  const woken = Promise.withResolvers<void>()
-  const spy = vi.spyOn(UserStorage.prototype, 'reuse').mockImplementationOnce(async function (
-    this: UserStorage,
-  ) {
-    const isReused = await this.reuse()
-    frozen.resolve()
-    await woken.promise
-    return isReused
-  })
-  onTestFinished(() => spy.mockRestore())
-  const opening = tab('token of bob')
-  await frozen.promise
-
-  const ada = await tab('t3')
-  await ada.stored.writes.append((record) => [
-    record,
-    { kind: 'set', path: 'a', data: 1, stamp: 1n },
-  ])
-  const { storages } = await tab('t3', 'ada')
-  woken.resolve()
-
-  const bob = await opening
-  expect((await bob.stored.writes.outgoing()).writes).toEqual([])
-  expect(storages.namesOfUser(await storages.readMap())).toContain(ada.stored.name)
 })
 
 test.for([

@@ -4,9 +4,26 @@ import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { tellTabs } from '../outbox/outbox.ts'
 import type { StorageMap } from '../storage/schema.ts'
-import { isOfDevice, mayBeKnownUser, ownerOf, storagesOfNobody } from './storage-map.ts'
+import {
+  hasSameUser,
+  isOfDevice,
+  mayBeKnownUser,
+  ownerOf,
+  storagesOfNobody,
+} from './storage-map.ts'
 import type { Storages } from './storages.ts'
 import type { EraseOptions } from './user-storage.ts'
+
+/** One attempt at an erase. A further one follows if the tab has lost the lock, as when it was frozen. */
+interface Attempt {
+  /** The map of the first attempt, which decides what to erase. */
+  readonly map: StorageMap
+  /** The map at the start of this attempt. */
+  readonly current: StorageMap
+  /** The storages whose rows any attempt has removed. */
+  readonly emptied: Set<string>
+  readonly assertLocked: () => void
+}
 
 /** Erases the data of the user for whom a storage was selected last. */
 export class Eraser {
@@ -29,8 +46,12 @@ export class Eraser {
    */
   erase(unsent: boolean, isGreeted: boolean): Promise<void> {
     const storages = this.#storages
-    return storages.exclusively(async () => {
-      const map = await storages.readMap()
+    const emptied = new Set<string>()
+    let first: StorageMap | undefined
+    return storages.runErase(async (assertLocked) => {
+      const current = await storages.readMap()
+      const map = (first ??= current)
+      const attempt = { map, current, emptied, assertLocked }
       const names = storages.namesOfUser(map)
       // If another tab has erased the caller's storage, only the earlier map tells who they were.
       const [known, own] =
@@ -38,20 +59,20 @@ export class Eraser {
       const isOwn = (author: string) => this.mayErase(known, own, author)
       const completed: boolean[] = []
       for (const name of names)
-        completed.push(await this.#eraseStorage(map, name, { unsent, isOwn }))
+        completed.push(await this.#eraseStorage(attempt, name, { unsent, isOwn }))
       // An app may remove the token first, so without one, any user may be meant.
       for (const name of new Set(storagesOfNobody(known).includes(own) ? Object.values(map) : []))
-        if (!names.includes(name)) completed.push(await this.#eraseAsNobody(map, name, unsent))
+        if (!names.includes(name)) completed.push(await this.#eraseAsNobody(attempt, name, unsent))
       if (completed.includes(false)) throw deviceError('ERASE_INCOMPLETE')
       if (!isGreeted && mayBeKnownUser(known, own)) throw deviceError('ERASE_USER_UNKNOWN')
     })
   }
 
   /** The caller may be a guest, so a storage with a user's unsent work stays. */
-  async #eraseAsNobody(map: StorageMap, name: string, unsent: boolean): Promise<boolean> {
+  async #eraseAsNobody(attempt: Attempt, name: string, unsent: boolean): Promise<boolean> {
     try {
-      const isOfNobody = storagesOfNobody(map).includes(name)
-      return await this.#eraseStorage(map, name, { unsent: unsent && isOfNobody })
+      const isOfNobody = storagesOfNobody(attempt.map).includes(name)
+      return await this.#eraseStorage(attempt, name, { unsent: unsent && isOfNobody })
     } catch (error) {
       if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
       return false
@@ -59,14 +80,20 @@ export class Eraser {
   }
 
   /** Resolves to false if the work of other users stays. */
-  async #eraseStorage(map: StorageMap, name: string, options: EraseOptions): Promise<boolean> {
+  async #eraseStorage(attempt: Attempt, name: string, options: EraseOptions): Promise<boolean> {
+    const { map, current, emptied, assertLocked } = attempt
     const stored = this.#storages.named(name)
+    if (current !== map && !hasSameUser(map, current, name)) return true
+    // Its user has signed in again.
+    if (emptied.has(name) && !(await stored.isEmpty())) return true
     const copies = options.unsent ? 0 : await stored.copies.count()
     if (copies > 0) throw clientError('WRITES_UNSENT', copies)
-    const isComplete = await stored.erase(options)
+    const isComplete = await stored.erase({ ...options, assertLocked })
     tellTabs(this.#host.platform, name, 'erased')
     // The next takeover finds spared work only by the map.
-    if (isComplete) await this.#storages.unassign(name, map)
-    return isComplete
+    if (!isComplete) return false
+    emptied.add(name)
+    await this.#storages.unassign(name, map, assertLocked)
+    return true
   }
 }

@@ -227,7 +227,7 @@ async function copy(
       if (!(await tables.outbox.get(row.key)))
         tables.outbox.put({ client: record.client, outbox: record.client, ...row })
   })
-  await into.lists.copyFrom(from.lists)
+  await into.lists.add(await from.lists.read())
   if (work === undefined) return undefined
   const isAdopted = await into.storage.change(WRITE_TABLES, async (tables) => {
     const files: FileRow[] = []

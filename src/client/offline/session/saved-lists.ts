@@ -23,11 +23,9 @@ export class SavedLists {
     })
   }
 
-  /** Adds the lists in another storage of the same user, and resolves to them. */
-  async copyFrom(other: SavedLists): Promise<NamedLists> {
-    const added = await other.read()
+  /** Adds the lists of another storage of the same user. */
+  async add(added: NamedLists | undefined): Promise<void> {
     if (added) await this.update((before) => [...new Map([...before, ...added])])
-    return added ?? []
   }
 
   /** Removes the lists, unless another tab has changed them since they were copied. */

@@ -166,6 +166,14 @@ export function withoutReservation(storageMap: StorageMap, name: string): Storag
   )
 }
 
+/** True if a storage has the same user in a later map. The empty token does not tell, since all users of cookies have it. */
+export function hasSameUser(earlier: StorageMap, later: StorageMap, name: string): boolean {
+  const keys = Object.keys(earlier).filter(
+    (key) => key !== 'last' && earlier[key] === name && later[key] === name,
+  )
+  return keys.some((key) => key !== NO_TOKEN || ownerOf(earlier, name) === ownerOf(later, name))
+}
+
 /** True if no token or user opens this storage any more. */
 export function isAbandoned(storageMap: StorageMap, name: string): boolean {
   return !Object.values(withoutReservation(storageMap, name)).includes(name)

@@ -1,6 +1,7 @@
 import { serial } from '../../../core/serial.ts'
 import { LAST_USER, NO_TOKEN } from '../../identity.ts'
 import { deviceError } from '../device-error.ts'
+import { isReused, ReusedError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { LockedTask } from '../tabs.ts'
 import { exclusively } from '../outbox/delivery.ts'
@@ -95,6 +96,26 @@ export class Storages {
     return this.#inOrder(() => exclusively(platform, `${name}\nstorages`, run))
   }
 
+  /**
+   * Runs an erase under that lock, and again if it fails after losing the lock.
+   * @param erase calls `assertLocked` in each transaction that goes by the map, since other tabs may have changed that
+   */
+  async runErase(erase: (assertLocked: () => void) => Promise<void>): Promise<void> {
+    let mustRepeat = false
+    await this.exclusively(async (isLost) => {
+      this.#erased.clear()
+      try {
+        await erase(() => {
+          if (isLost()) throw new ReusedError()
+        })
+      } catch (error) {
+        if (!isReused(error) || !isLost()) throw error
+        mustRepeat = true
+      }
+    })
+    if (mustRepeat) await this.runErase(erase)
+  }
+
   get all(): UserStorage[] {
     return [...new Set([this.#host.name, ...Object.values(this.#map)])].map((name) =>
       this.named(name),
@@ -175,7 +196,7 @@ export class Storages {
     }, expectsUser)
     if (spare.length > 0) {
       const name = await this.#reuseOne(spare)
-      // If the map has changed, a tab without the lock may have written to that storage and abandoned it again.
+      // If the map has changed, another tab may have written to that storage and abandoned it again.
       unsaved = await this.#update(
         (map) => choose(name && JSON.stringify(map) === seen ? withoutReservation(map, name) : map),
         expectsUser,
@@ -211,13 +232,15 @@ export class Storages {
    * Removes a storage's user from the map. On a full device with other users, the user's names are kept.
    * @param known the map before the erase. Without Web Locks, another tab may have given the storage to a new token since.
    */
-  async unassign(name: string, known: StorageMap): Promise<void> {
+  async unassign(name: string, known: StorageMap, assertLocked: () => void): Promise<void> {
     const base = this.#database(this.#host.name)
     this.#erased.add(name)
-    const others = (map: StorageMap): StorageMap =>
-      Object.fromEntries(
+    const others = (map: StorageMap): StorageMap => {
+      assertLocked()
+      return Object.fromEntries(
         Object.entries(map).filter(([key, each]) => !(key in known && this.#erased.has(each))),
       )
+    }
     let isShared = false
     let expectsUser = false
     await base.purge(['record'], async (tables) => {
@@ -226,7 +249,11 @@ export class Storages {
       if (!isShared) tables.storageMap.delete(STORAGE_MAP_KEY)
     })
     // A full device does without this flag. So does an encrypted one, whose key goes only if nothing is stored.
-    if (!isShared && expectsUser && !this.#connect) await this.#update(others, () => true)
+    if (!isShared && expectsUser && !this.#connect)
+      await this.#update(
+        (map) => map,
+        () => true,
+      )
     if (isShared && (await this.#update(others))) return
     this.#erased.clear()
     // A purge wipes the replaced row from the disk.
@@ -270,7 +297,7 @@ export class Storages {
       this.#namedTokens.clear()
       return undefined
     } catch (error) {
-      if (!isRead) throw error
+      if (!isRead || isReused(error)) throw error
       return { error }
     }
   }

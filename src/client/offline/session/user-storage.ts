@@ -33,6 +33,8 @@ export interface EraseOptions {
   readonly allUsers?: boolean
   /** True if `unsent` also covers the work that was adopted from this user. Default: false. */
   readonly isOwn?: (author: string) => boolean
+  /** Throws if the storage may have passed to another user since the erase has chosen it. */
+  readonly assertLocked?: () => void
 }
 
 /** The data that one user has stored on the device, whether or not they are signed in. */
@@ -83,13 +85,19 @@ export class UserStorage implements Evictable {
   /** Moves what a takeover leaves and a node can't supply again to the same user's own storage, and removes the rest. */
   async recycleInto(own: UserStorage): Promise<void> {
     const lost = await this.storage.read(['record'], ({ overruled }) => overruled.all())
+    const conflicts = await this.writes.conflicts.all()
+    const copies = await this.copies.all()
+    const lists = await this.lists.read()
+    // If this tab was frozen, those may be the rows of the storage's next user.
+    await this.storage.check()
     if (lost.length > 0)
       await own.storage.change(['record'], async ({ overruled }) => {
         for (const row of lost) overruled.put(row)
       })
-    await own.writes.conflicts.add(await this.writes.conflicts.all())
-    await own.copies.add(await this.copies.all())
-    await this.recycle(await own.lists.copyFrom(this.lists))
+    await own.writes.conflicts.add(conflicts)
+    await own.copies.add(copies)
+    await own.lists.add(lists)
+    await this.recycle(lists)
   }
 
   /** Removes all but undelivered work and the client id, so that the next unknown user can have the storage. */
@@ -124,8 +132,9 @@ export class UserStorage implements Evictable {
    * for unsent work in their own transaction.
    * @throws SKERRY_WRITES_UNSENT
    */
-  async erase({ unsent, isOwn }: EraseOptions): Promise<boolean> {
+  async erase({ unsent, isOwn, assertLocked }: EraseOptions): Promise<boolean> {
     const spare = async (tables: Tables) => {
+      assertLocked?.()
       const count = unsent ? 0 : await unsentIn(tables)
       if (count > 0) throw clientError('WRITES_UNSENT', count)
       return keysOfWork(tables, ({ author }) => !!author && !isOwn?.(author))
