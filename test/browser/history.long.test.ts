@@ -61,8 +61,13 @@ async function site() {
   /** The next call goes to the page that is shown afterwards. */
   const navigate = <N extends Leaving>(name: N, ...given: Parameters<HistoryDriver[N]>) =>
     send(name, ...given)
-  const isAsking = () => waiting?.destroyed === false
-  return { call, navigate, isAsking, port: (server.address() as AddressInfo).port }
+  /** Runs a step that ends the page's open request. A call would be lost if it answered that request. */
+  async function interrupt(step: () => Promise<void>): Promise<void> {
+    await expect.poll(() => waiting?.destroyed, { message: 'a page is shown' }).toBe(false)
+    waiting = undefined
+    await step()
+  }
+  return { call, navigate, interrupt, port: (server.address() as AddressInfo).port }
 }
 
 async function scene(context: TestContext, engine: BrowserEngine = webKit) {
@@ -174,12 +179,11 @@ test('in WebKit: a private window with encryption stores a photo, and delivers i
 })
 
 test('in WebKit: after the loss of the storage process, no write is lost, and new ones are durable', async (context) => {
-  const { call, navigate, open, goOffline, isAsking, browser, line, totals } = await scene(context)
+  const { call, navigate, open, goOffline, interrupt, browser, line, totals } = await scene(context)
   await open()
   await goOffline()
   await call('sell', 'sales/before')
-  await expect.poll(isAsking).toBe(true)
-  await browser.killStorageProcess!()
+  await interrupt(browser.killStorageProcess!)
   // A write that meets the loss may fail, and has then written nothing.
   await expect.poll(() => call('sell', 'sales/after')).toBe('pending')
   await navigate('leave')
