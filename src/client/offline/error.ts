@@ -16,7 +16,7 @@ export function refusalOf({
   }
 }
 
-/** The error of a transaction on a storage that has passed to another token. The transaction has changed nothing. */
+/** The error of a transaction on a storage that has, or may have, passed to another token. The transaction has changed nothing. */
 export class ReusedError extends ClientError {
   constructor() {
     super(clientError('USER_CHANGED').refusal)

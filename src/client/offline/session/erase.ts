@@ -20,7 +20,7 @@ interface Attempt {
   readonly map: StorageMap
   /** The map at the start of this attempt. */
   readonly current: StorageMap
-  /** The storages whose rows any attempt has removed. */
+  /** The storages from which any attempt has removed all rows. */
   readonly emptied: Set<string>
   readonly assertLocked: () => void
 }
@@ -79,12 +79,12 @@ export class Eraser {
     }
   }
 
-  /** Resolves to false if the work of other users stays. */
+  /** Resolves to false if it spares work that was taken over. It skips a storage that is in use again. */
   async #eraseStorage(attempt: Attempt, name: string, options: EraseOptions): Promise<boolean> {
     const { map, current, emptied, assertLocked } = attempt
     const stored = this.#storages.named(name)
     if (current !== map && !hasSameUser(map, current, name)) return true
-    // Its user has signed in again.
+    // Its user has come back, and may still be writing.
     if (emptied.has(name) && !(await stored.isEmpty())) return true
     const copies = options.unsent ? 0 : await stored.copies.count()
     if (copies > 0) throw clientError('WRITES_UNSENT', copies)

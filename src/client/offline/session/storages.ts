@@ -97,7 +97,7 @@ export class Storages {
   }
 
   /**
-   * Runs an erase under that lock, and again if it fails after losing the lock.
+   * Runs an erase under that lock, and again if `assertLocked` ends it.
    * @param erase calls `assertLocked` in each transaction that goes by the map, since other tabs may have changed that
    */
   async runErase(erase: (assertLocked: () => void) => Promise<void>): Promise<void> {
