@@ -11,6 +11,7 @@ test('in a fresh clone the files of seeds begin first, then the largest', async 
     ['b.seeds.test.ts', 1],
     ['c.test.ts', 20],
     ['d.test.ts', 5],
+    ['device-starts.long.test.ts', 1],
   ])
   const root = scratchDir()
   for (const [name, size] of sizes) writeFileSync(join(root, name), ' '.repeat(size))
@@ -20,6 +21,7 @@ test('in a fresh clone the files of seeds begin first, then the largest', async 
   const files = [...sizes.keys()].map((name) => ({ project, moduleId: join(root, name) }))
   const sorted = await sequencer.sort(files as unknown as TestSpecification[])
   expect(sorted.map(({ moduleId }) => basename(moduleId))).toEqual([
+    'device-starts.long.test.ts',
     'b.seeds.test.ts',
     'c.test.ts',
     'a.test.ts',

@@ -1,5 +1,8 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
+/** The longest file of the soak. It plays seeds too, but is too slow for the short tier, and so lacks their name. */
+const LONGEST = '/device-starts.long.test.ts'
+
 /**
  * Has the files of seeds begin first, so that none of them runs alone at the end. In a fresh clone vitest begins with the
  * largest files, and these are tiny.
@@ -8,6 +11,7 @@ export default class SeedsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
     const seeds = sorted.filter(({ moduleId }) => moduleId.endsWith('.seeds.test.ts'))
-    return [...new Set([...seeds, ...sorted])]
+    const longest = sorted.filter(({ moduleId }) => moduleId.endsWith(LONGEST))
+    return [...new Set([...longest, ...seeds, ...sorted])]
   }
 }
