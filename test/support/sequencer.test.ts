@@ -5,7 +5,7 @@ import type { TestSpecification, Vitest } from 'vitest/node'
 import { scratchDir } from '../cli/command.ts'
 import SeedsFirst from './sequencer.ts'
 
-test('in a fresh clone the files of seeds begin first, then the largest', async () => {
+test('in a fresh clone the longest file begins first, then those of seeds, then the largest', async () => {
   const sizes = new Map([
     ['a.test.ts', 10],
     ['b.seeds.test.ts', 1],

@@ -1,6 +1,6 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** The longest file of the soak. It plays seeds too, but is too slow for the short tier, and so lacks their name. */
+/** The longest file of the soak. It is no `*.seeds.test.ts`, since it is too slow for the short tier. */
 const LONGEST = '/device-starts.long.test.ts'
 
 /**
